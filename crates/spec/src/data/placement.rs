@@ -41,11 +41,17 @@ impl Placement {
     /// A malformed one at the beginning of the text or of a flag's value. Elsewhere, such as in a script, it is ordinary text.
     pub fn find(self, text: &str) -> Result<Vec<(Range<usize>, DataWord)>, String> {
         if self == Self::Whole {
-            return DataWord::read(text).into_iter().map(|it| Ok((0..text.len(), it?))).collect();
+            return DataWord::read(text)
+                .into_iter()
+                .map(|word| Ok((0..text.len(), word?)))
+                .collect();
         }
         let mut found = Vec::new();
         let mut end = 0;
         for start in starts(text) {
+            if start < end {
+                continue;
+            }
             let (before, rest) = text.split_at(start);
             let is_value = || {
                 before.starts_with('-')
@@ -53,7 +59,7 @@ impl Placement {
                     && !before.contains(char::is_whitespace)
             };
             let length = length(rest);
-            match DataWord::read(&rest[..length]).filter(|_| start >= end) {
+            match DataWord::read(&rest[..length]) {
                 Some(Ok(word)) => {
                     end = start + length;
                     found.push((start..end, word));
@@ -72,13 +78,15 @@ impl Placement {
         }
         let mut excerpts = Vec::new();
         let mut start = 0;
-        let mut is_in_braces = false;
-        for (at, letter) in text.char_indices().filter(|_| self == Self::Anywhere) {
-            is_in_braces = letter == '{' || (is_in_braces && letter != '}');
-            // An excerpt keeps the space before it, since the beginning of a text is read more strictly.
-            if letter.is_whitespace() && !is_in_braces {
-                excerpts.push(&text[start..at]);
-                start = at;
+        if self == Self::Anywhere {
+            let mut is_in_braces = false;
+            for (at, letter) in text.char_indices() {
+                is_in_braces = letter == '{' || (is_in_braces && letter != '}');
+                // An excerpt keeps the space before it, since the beginning of a text is read more strictly.
+                if letter.is_whitespace() && !is_in_braces {
+                    excerpts.push(&text[start..at]);
+                    start = at;
+                }
             }
         }
         excerpts.push(&text[start..]);

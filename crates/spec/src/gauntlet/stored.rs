@@ -80,8 +80,8 @@ impl GauntletSpec {
         if played < FORECAST_PAIRS_MIN {
             return None;
         }
-        let [least, most] =
-            [self.stop.pairs_min, self.stop.pairs_max].map(|pairs| pairs.saturating_sub(played));
+        let least = self.stop.pairs_min.saturating_sub(played);
+        let most = self.stop.pairs_max.saturating_sub(played);
         Some(self.test(matchup)?.pairs_to_go(counts)?.max(least).min(most))
     }
 

@@ -105,7 +105,9 @@ mod tests {
 
     #[test]
     fn a_row_is_found_beside_an_empty_blob() {
-        let [a, b, c] = [1, 2, 3].map(|byte| BlobId([byte; 32]));
+        let a = BlobId([1; 32]);
+        let b = BlobId([2; 32]);
+        let c = BlobId([3; 32]);
         let rows = StoredRows { blobs: [(a, 2), (b, 2), (c, 4)].into(), ..StoredRows::default() };
         let expected = [Some((a, 0)), Some((a, 1)), Some((c, 0)), Some((c, 1)), None];
         assert_eq!([0, 1, 2, 3, 4].map(|index| rows.locate(index)), expected);

@@ -86,8 +86,12 @@ fn text(value: &Value) -> String {
 #[must_use]
 pub fn scaled(text: &str, decimals: usize) -> Option<i64> {
     let (whole, part) = text.split_once('.').unwrap_or((text, ""));
-    let is_number = whole.ends_with(|it: char| it.is_ascii_digit()) && part.len() <= decimals;
-    format!("{whole}{part:0<decimals$}").parse().ok().filter(|_| is_number)
+    let is_number =
+        whole.ends_with(|letter: char| letter.is_ascii_digit()) && part.len() <= decimals;
+    if !is_number {
+        return None;
+    }
+    format!("{whole}{part:0<decimals$}").parse().ok()
 }
 
 fn thousandths(quantity: &Value) -> Option<u128> {

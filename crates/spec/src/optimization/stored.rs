@@ -157,7 +157,8 @@ impl Parameter {
     pub fn at(&self, steps: f64) -> f64 {
         let start = Real::get(self.start);
         let step = Real::get(self.step);
-        let [lower, upper] = [self.min, self.max].map(|end| (end.get() - start) / step);
+        let lower = (self.min.get() - start) / step;
+        let upper = (self.max.get() - start) / step;
         start + step * Range::new(lower, upper).unwrap_or(Range::ALL).fold(steps)
     }
 }

@@ -26,11 +26,13 @@ impl Play {
 /// contestants turns a win into a loss.
 #[must_use]
 pub fn score(seats: &[u8], returns: &[f64]) -> Score {
-    let [first, second] = [0, 1].map(|contestant| {
+    let mean_return = |contestant: u8| {
         let own = seats.iter().zip(returns).filter(|(seated, _)| **seated == contestant);
         let count = own.clone().count() as f64;
         own.map(|(_, value)| value / count).sum::<f64>()
-    });
+    };
+    let first = mean_return(0);
+    let second = mean_return(1);
     let largest = returns.iter().map(|value| value.abs()).fold(0.0, f64::max);
     // Whole numbers are exact, and their means differ by at least a seventh.
     let tolerance = (largest * TIE_TOLERANCE).min(0.1);

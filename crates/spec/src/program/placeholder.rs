@@ -85,14 +85,16 @@ impl Braces {
     ) -> Option<(Piece<'a>, usize)> {
         let position = |name: &str| names.iter().position(|other| other == name);
         let looks_like_name = |text: &str| {
-            let formatted = text.split_once([':', '!']).filter(|_| !text.contains('{'));
+            let formatted = if text.contains('{') { None } else { text.split_once([':', '!']) };
             is_identifier(text) || formatted.is_some_and(|(name, _)| position(name).is_some())
         };
         let (inner, after) = rest.strip_prefix('{')?.split_once('}')?;
         let bytes = rest.len() - after.len();
         if self == Self::Escaping {
-            let doubled = inner.strip_prefix('{').filter(|_| after.starts_with('}'));
-            if doubled.is_some_and(|name| looks_like_name(name) || position(name).is_some()) {
+            if after.starts_with('}')
+                && let Some(doubled) = inner.strip_prefix('{')
+                && (looks_like_name(doubled) || position(doubled).is_some())
+            {
                 return Some((Piece::Text(rest.get(1..bytes)?), bytes + 1));
             }
             if before.ends_with('$') {

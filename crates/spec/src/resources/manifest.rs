@@ -75,14 +75,19 @@ impl From<http::Resources> for Resources {
     fn from(given: http::Resources) -> Self {
         let http::Resources { cpu, memory_mib, gpus, disk_free_mib, gpu_memory_mib, stay_seconds } =
             given;
-        let [cpu, gpu] = [cpu, gpus].map(|devices| {
+        let device_amount = |devices: f64| {
             let milli = format!("{:.0}m", devices * 1_000.0);
             let text = milli.strip_suffix("000m").unwrap_or(&milli);
             (devices != 0.0).then(|| Amount::Text(text.to_owned()))
-        });
-        let [memory, gpu_memory, disk] = [memory_mib, gpu_memory_mib, disk_free_mib]
-            .map(|mib| (mib > 0).then(|| Amount::Text(format!("{mib}Mi"))));
-        let stay_seconds = Some(stay_seconds).filter(|it| *it > 0);
-        Self { cpu, memory, gpu, gpu_memory, disk, stay_seconds }
+        };
+        let mib_amount = |mib: u32| (mib > 0).then(|| Amount::Text(format!("{mib}Mi")));
+        Self {
+            cpu: device_amount(cpu),
+            memory: mib_amount(memory_mib),
+            gpu: device_amount(gpus),
+            gpu_memory: mib_amount(gpu_memory_mib),
+            disk: mib_amount(disk_free_mib),
+            stay_seconds: Some(stay_seconds).filter(|seconds| *seconds > 0),
+        }
     }
 }

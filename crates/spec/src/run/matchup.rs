@@ -249,7 +249,10 @@ impl TournamentSpec {
 impl Play {
     /// Reserves a CPU for each thread of a chess engine, unless the run names its CPUs. The engines of a pair think in turn.
     pub fn reserve_threads(&mut self, threads: Option<u32>) {
-        let Some(threads @ 2..) = threads.filter(|_| self.runner.is_empty()) else { return };
+        if !self.runner.is_empty() {
+            return;
+        }
+        let Some(threads @ 2..) = threads else { return };
         let needed = threads.saturating_mul(1_000);
         if self.demand.cpu_milli == 0 {
             self.demand.cpu_milli = needed;

@@ -119,8 +119,9 @@ impl TrainingSpec {
         let mut job = pattern.clone();
         let plays = !matches!(stage, Stage::Init | Stage::Train);
         let is_uneven = plays && !self.games.is_multiple_of(self.games_per_shard);
-        let columns =
-            |all: [String; 3]| Vec::from_iter(all.into_iter().skip(usize::from(!is_uneven)));
+        // The first column, the number of games, is needed only if the shards differ in it.
+        let first_column = if is_uneven { 0 } else { 1 };
+        let columns = |all: [String; 3]| Vec::from_iter(all.into_iter().skip(first_column));
         let row = |index: u32| {
             let seed = self.seed_of(stage, generation, index);
             columns([self.games_of(index).to_string(), seed.to_string(), index.to_string()])

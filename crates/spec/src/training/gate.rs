@@ -110,7 +110,10 @@ impl GateSpec {
 
     /// The pairs that a candidate needs if it wins all games, if `pairs_max` allows fewer.
     pub fn pairs_lacking(&self) -> Option<u32> {
-        let test = Test::new(&self.stop.sprt, 1).ok().filter(|_| self.mode.is_better())?;
+        if !self.mode.is_better() {
+            return None;
+        }
+        let test = Test::new(&self.stop.sprt, 1).ok()?;
         let passes = |pairs: u32| {
             matches!(test.status(&Pentanomial::from([0, 0, 0, 0, pairs])), Status::AcceptH1)
         };
@@ -119,10 +122,14 @@ impl GateSpec {
         }
         let mut doubled = (1..u32::BITS).map(|bit| self.stop.pairs_max.saturating_mul(1 << bit));
         let mut few = self.stop.pairs_max;
-        let mut enough = doubled.find(|it| passes(*it))?;
+        let mut enough = doubled.find(|pairs| passes(*pairs))?;
         while few + 1 < enough {
             let middle = few.midpoint(enough);
-            *(if passes(middle) { &mut enough } else { &mut few }) = middle;
+            if passes(middle) {
+                enough = middle;
+            } else {
+                few = middle;
+            }
         }
         Some(enough)
     }

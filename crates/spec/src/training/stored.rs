@@ -172,7 +172,10 @@ impl Trigger {
     /// The figures that [`Self::is_due`] compares.
     #[must_use]
     pub fn figures(&self, games: u64, time: Span) -> String {
-        let [minutes, least, most] = [time, self.time_min, self.time_max].map(|it| it.0 / 60_000);
+        let in_minutes = |span: Span| span.0 / 60_000;
+        let minutes = in_minutes(time);
+        let least = in_minutes(self.time_min);
+        let most = in_minutes(self.time_max);
         let all = self.games_min;
         let quarter = self.games_min / 4;
         format!(

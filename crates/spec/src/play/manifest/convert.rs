@@ -51,7 +51,8 @@ impl From<http::Limit> for Limit {
             http::Limit::MovetimeMs(time) => Self { move_time_milliseconds: Some(time), ..none },
             http::Limit::Clock { base_ms, increment_ms, moves } => {
                 let moves = if moves == 0 { String::new() } else { format!("{moves}/") };
-                let [base, increment] = [base_ms, increment_ms].map(|it| seconds(Span(it)));
+                let base = seconds(Span(base_ms));
+                let increment = seconds(Span(increment_ms));
                 Self { clock: Some(format!("{moves}{base}+{increment}")), ..none }
             }
         }

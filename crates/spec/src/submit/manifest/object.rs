@@ -87,7 +87,10 @@ fn as_in_pods(mut spec: TrainingSpec) -> TrainingSpec {
 /// The path of the first field that differs.
 fn difference<'a>(wanted: &'a Value, read: &Value) -> Vec<&'a str> {
     let is_dropped = read.as_object().is_none_or(serde_json::Map::is_empty);
-    let mut fields = wanted.as_object().filter(|_| !is_dropped).into_iter().flatten();
+    if is_dropped {
+        return Vec::new();
+    }
+    let mut fields = wanted.as_object().into_iter().flatten();
     let first = fields.find(|(name, value)| read[*name] != **value);
     first
         .map(|(name, value)| [vec![name.as_str()], difference(value, &read[name])].concat())

@@ -63,7 +63,10 @@ impl Spelling {
     /// The resource's path for a path of the agents; `None` if that is no field of a spec.
     #[must_use]
     pub fn field(&self, path: &str) -> Option<String> {
-        let path = path.strip_prefix("spec.").filter(|_| !self.kind.is_empty())?;
+        if self.kind.is_empty() {
+            return None;
+        }
+        let path = path.strip_prefix("spec.")?;
         let path =
             path.strip_prefix(&format!("{}.", self.kind.to_ascii_lowercase())).unwrap_or(path);
         Some(self.as_written(&format!("spec.{}", in_resource(&self.kind, path))))
@@ -82,7 +85,10 @@ impl Spelling {
     }
 
     fn rewrite(&self, message: &str) -> Option<String> {
-        let (path, problem) = message.split_once(' ').filter(|_| !self.kind.is_empty())?;
+        if self.kind.is_empty() {
+            return None;
+        }
+        let (path, problem) = message.split_once(' ')?;
         let field = match path {
             "run_id" | "training_id" | "optimization_id" => "metadata.name".to_owned(),
             "queue" if problem.starts_with("is not valid") => self.as_written("spec.queueName"),

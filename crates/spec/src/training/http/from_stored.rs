@@ -130,7 +130,8 @@ const fn whole_seconds(span: Span) -> u64 {
 }
 
 fn when(Trigger { games_min, time_min, time_max }: Trigger) -> http::When {
-    let [hours_min, hours_max] = [time_min, time_max].map(|it| seconds(it) / 3_600.0);
+    let hours_min = seconds(time_min) / 3_600.0;
+    let hours_max = seconds(time_max) / 3_600.0;
     http::When { games_min, hours_min, hours_max }
 }
 
