@@ -273,7 +273,8 @@ mod tests {
         let mut all = Outcomes::default();
         let mut fail = |devices: &mut Devices, now| {
             (1..40).find(|_| {
-                (all.ended, all.failed) = (all.ended + 11, all.failed + 1);
+                all.ended += 11;
+                all.failed += 1;
                 devices.note("a", "sweep", true, all, now)
             })
         };

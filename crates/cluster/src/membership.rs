@@ -466,10 +466,15 @@ impl Membership {
 
     /// Passes on the changes that heartbeats found, except for members that work according to SWIM.
     fn tell(&self, mut changes: Vec<Event>, out: &mut Effects) {
-        if let Some(swim) = self.swim.as_ref().filter(|_| !changes.is_empty()) {
+        if !changes.is_empty()
+            && let Some(swim) = &self.swim
+        {
             let working =
                 roster::best(swim.sightings().filter(|(_, state, _)| *state != State::Failed));
-            changes.retain(|it| !matches!(it, Event::Up(it) | Event::Down(it) if working.contains_key(it.node_id())));
+            changes.retain(|change| {
+                let (Event::Up(member) | Event::Down(member)) = change else { return true };
+                !working.contains_key(member.node_id())
+            });
         }
         out.events.extend(changes);
     }

@@ -54,12 +54,12 @@ pub struct Waiting<'a> {
 }
 
 impl<'a> Waiting<'a> {
-    /// The events after the first number, up to the second. `least` is the lowest severity that the receiver wants.
+    /// The events with numbers above `after`, up to `up_to`. `least` is the lowest severity that the receiver wants.
     #[must_use]
-    pub fn of(machine: &'a Machine, [after, up_to]: [u64; 2], least: Severity) -> Self {
+    pub fn of(machine: &'a Machine, after: u64, up_to: u64, least: Severity) -> Self {
         let page = machine.events_where(after, usize::MAX, |event| is_wanted(event, least));
         let mut events = page.events;
-        events.retain(|it| it.seq <= up_to);
+        events.retain(|recorded| recorded.seq <= up_to);
         // A node that is back at once is worth no message.
         let mut gone = BTreeMap::new();
         let mut brief = BTreeSet::new();
@@ -73,7 +73,7 @@ impl<'a> Waiting<'a> {
                 brief.extend([went.seq, recorded.seq]);
             }
         }
-        events.retain(|it| !brief.contains(&it.seq));
+        events.retain(|recorded| !brief.contains(&recorded.seq));
         Self { events, has_gap: page.gap, last: page.next.min(up_to) }
     }
 
@@ -208,7 +208,7 @@ impl Sent {
         self.rested_at =
             self.rested_at.max(now).after(REFILL).min(now.after(Span(BURST * REFILL.0)));
         self.subjects.retain(|_, told| now.since(*told) < SUBJECT_PAUSE);
-        let told = waiting.events.iter().take_while(|it| it.seq <= up_to);
+        let told = waiting.events.iter().take_while(|recorded| recorded.seq <= up_to);
         self.subjects.extend(told.map(|it| (subject(&it.event), now)));
         up_to
     }

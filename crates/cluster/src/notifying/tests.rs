@@ -66,12 +66,12 @@ impl World {
         for _ in 0..seconds {
             let delivery = self.delivery();
             let now = self.now();
-            let waiting = Waiting::of(&self.machine, [delivery.done, u64::MAX], Severity::Warning);
+            let waiting = Waiting::of(&self.machine, delivery.done, u64::MAX, Severity::Warning);
             if let Some(step) = self.sent.next(&delivery, &waiting, self.is_quiet, now) {
                 self.step(&delivery, step.clone()).unwrap();
                 if let DeliveryStep::Begin(up_to) = step {
                     let events =
-                        Waiting::of(&self.machine, [delivery.done, up_to], Severity::Warning)
+                        Waiting::of(&self.machine, delivery.done, up_to, Severity::Warning)
                             .events
                             .len();
                     self.tries.push((self.second, events));
@@ -257,7 +257,7 @@ fn large_notes_at_their_rate_hold_up_no_alert() {
     world.warn();
     world.pass(60);
     assert!(
-        Waiting::of(&world.machine, [world.delivery().done, u64::MAX], Severity::Warning)
+        Waiting::of(&world.machine, world.delivery().done, u64::MAX, Severity::Warning)
             .events
             .is_empty()
     );

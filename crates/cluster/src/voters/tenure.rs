@@ -67,22 +67,25 @@ fn successor(rules: &Rules, view: &LeaderView, voter: &MemberHealth) -> Option<u
 /// The next step by which a voter loses its vote; `None` while the others could not go on without it.
 fn give_up(rules: &Rules, view: &LeaderView, voter: &MemberHealth) -> Option<Decision> {
     let has_majority_without = |left_out: Option<&MemberHealth>| {
-        spare(rules, staying(view, left_out).map(|it| (Some(it.silent_for), it.behind))).is_ok()
+        spare(rules, staying(view, left_out).map(|other| (Some(other.silent_for), other.behind)))
+            .is_ok()
     };
     if !has_majority_without(None) {
         return None;
     }
     let successor = successor(rules, view, voter);
     if voter.raft_id == view.leader {
-        let heirs = voters(view).filter(|it| it.tenure < voter.tenure && it.failed_for.is_none());
-        return match heirs.min_by_key(|it| (!it.is_ready(rules), it.tenure, it.behind)) {
+        let heirs =
+            voters(view).filter(|other| other.tenure < voter.tenure && other.failed_for.is_none());
+        return match heirs.min_by_key(|heir| (!heir.is_ready(rules), heir.tenure, heir.behind)) {
             Some(heir) => {
                 heir.is_ready(rules).then(|| Decision::Transfer { to: heir.node_id.clone() })
             }
             None => successor.map(|learner| Decision::Promote { learner }),
         };
     }
-    let successor = successor.filter(|_| voters(view).count() <= view.voters_wanted);
+    let has_too_many_voters = voters(view).count() > view.voters_wanted;
+    let successor = if has_too_many_voters { None } else { successor };
     if successor.is_some() || has_majority_without(Some(voter)) {
         return Some(Decision::Demote { voter: voter.raft_id, successor });
     }

@@ -104,7 +104,7 @@ impl Notifier {
             let is_quiet = now < machine.deliveries().quiet_until || receiver.is_quiet(wall);
             sent.next(
                 &delivery,
-                &Waiting::of(machine, [delivery.done, u64::MAX], receiver.least),
+                &Waiting::of(machine, delivery.done, u64::MAX, receiver.least),
                 is_quiet,
                 now,
             )
@@ -193,7 +193,7 @@ impl Notifier {
         let one = |receiver: &Receiver| {
             let delivery = machine.deliveries().receivers.get(&receiver.name);
             let waiting = |it: &Delivery| {
-                Waiting::of(machine, [it.done, u64::MAX], receiver.least).events.len() as u64
+                Waiting::of(machine, it.done, u64::MAX, receiver.least).events.len() as u64
             };
             let failing =
                 delivery.and_then(|it| it.outgoing.as_ref()).filter(|it| it.error.is_some());

@@ -120,7 +120,8 @@ impl Message {
     ) -> Self {
         let range = [delivery.done, up_to];
         let cluster = machine.cluster_id().to_owned();
-        let Waiting { events, has_gap, .. } = Waiting::of(machine, range, receiver.least);
+        let Waiting { events, has_gap, .. } =
+            Waiting::of(machine, delivery.done, up_to, receiver.least);
         let mut message = Self {
             id: format!("{cluster}-{}-{}-{up_to}", receiver.name, delivery.done),
             cluster,
