@@ -24,112 +24,167 @@ impl Frozen {
     /// The blobs that a run, Training, Optimization, log or name needs, with their parts. Replaced checkpoints are not live.
     #[must_use]
     pub fn live_blobs(&self) -> BTreeSet<BlobId> {
-        let logs = self.facts.history.logs.iter().flat_map(|it| it.copy.blobs());
-        let runs = &self.facts.runs;
-        let provenance = &self.facts.provenance;
-        let failed = provenance.records.keys().flat_map(|id| provenance.failed_blobs(id));
-        let code = runs.keys().filter_map(|id| provenance.records.get(id)).flat_map(|it| &it.code);
-        let inputs = runs.values().flat_map(|run| run.inputs()).chain(code.map(|it| it.snapshot));
-        self.with_results(inputs.chain(logs).chain(failed))
+        let facts = &self.facts;
+        let mut roots = self.result_blobs();
+        for (id, run) in &facts.runs {
+            roots.extend(run.inputs());
+            // The spec names only the newest snapshot of the run's code.
+            if let Some(record) = facts.provenance.records.get(id) {
+                roots.extend(record.code.iter().map(|code| code.snapshot));
+            }
+        }
+        for log in facts.history.logs.iter() {
+            roots.extend(log.copy.blobs());
+        }
+        for id in facts.provenance.records.keys() {
+            roots.extend(facts.provenance.failed_blobs(id));
+        }
+        self.reachable_from(roots)
     }
 
     /// The live blobs whose loss costs work: all but logs, the files of failed tasks, and the inputs of runs that have ended.
     #[must_use]
     pub fn valuable_blobs(&self) -> BTreeSet<BlobId> {
-        let open = self.facts.runs.values().filter(|run| run.outcome.is_none());
-        self.with_results(open.flat_map(|run| run.inputs()))
-    }
-
-    fn with_results(&self, blobs: impl Iterator<Item = BlobId>) -> BTreeSet<BlobId> {
-        let facts = &self.facts;
-        let of_runs = facts.runs.values().flat_map(|run| run.products());
-        let of_trainings = facts.trainings.values().flat_map(|training| training.blobs());
-        let outputs = facts.outputs.keys().flat_map(|id| facts.output_blobs(id));
-        self.completed(blobs.chain(of_runs).chain(of_trainings).chain(outputs))
-    }
-
-    /// Adds the named blobs, those of Optimizations, the live checkpoints and all parts.
-    fn completed(&self, blobs: impl Iterator<Item = BlobId>) -> BTreeSet<BlobId> {
-        let catalog = self.catalog();
-        let named = catalog.blobs().keys().copied().filter(|id| catalog.name(id, None).is_some());
-        let words = self.facts.optimizations.values().flat_map(|it| it.spec.data_words()).flatten();
-        let blobs = blobs.chain(named).chain(words.filter_map(|it| it.blob()));
-        let all = catalog.with_parts(blobs.chain(self.live_checkpoints()));
-        let mut all = self.facts.provenance.with_times(all);
-        all.retain(|id| catalog.blobs().contains_key(id));
-        all
-    }
-
-    /// The live blobs, and all checkpoints that tasks keep.
-    pub(super) fn retained_blobs(&self) -> BTreeSet<BlobId> {
-        &self.live_blobs() | &self.kept_checkpoints()
-    }
-
-    /// The checkpoints in the histories of all tasks, with their parts.
-    #[must_use]
-    pub fn kept_checkpoints(&self) -> BTreeSet<BlobId> {
-        self.catalog()
-            .with_parts(self.facts.history.kept.values().flat_map(|it| it.kept()).map(|it| it.tree))
+        let mut roots = self.result_blobs();
+        for run in self.facts.runs.values() {
+            if run.outcome.is_none() {
+                roots.extend(run.inputs());
+            }
+        }
+        self.reachable_from(roots)
     }
 
     /// The blobs of a backup file, with their parts: named ones, models, checkpoints, the games of pairs, and those that
     /// unfinished work needs. The self-play games of Trainings are large and can be played again.
     #[must_use]
     pub fn essential_blobs(&self) -> BTreeSet<BlobId> {
-        let unfinished = self.facts.runs.values().filter(|run| run.outcome.is_none());
-        let of_trainings = self.facts.trainings.values().flat_map(|it| it.blobs_without_games());
-        let games = self.facts.runs.values().flat_map(|it| it.ledger.games.blobs());
-        self.completed(unfinished.flat_map(|run| run.blobs()).chain(of_trainings).chain(games))
+        let mut roots = Vec::new();
+        for run in self.facts.runs.values() {
+            roots.extend(run.ledger.games.blobs());
+            if run.outcome.is_none() {
+                roots.extend(run.blobs());
+            }
+        }
+        for training in self.facts.trainings.values() {
+            roots.extend(training.blobs_without_games());
+        }
+        self.reachable_from(roots)
+    }
+
+    /// The products of all runs, the blobs that Trainings keep, and all recorded output files, without their parts.
+    fn result_blobs(&self) -> Vec<BlobId> {
+        let facts = &self.facts;
+        let mut results = Vec::new();
+        for run in facts.runs.values() {
+            results.extend(run.products());
+        }
+        for training in facts.trainings.values() {
+            results.extend(training.blobs());
+        }
+        for id in facts.outputs.keys() {
+            results.extend(facts.output_blobs(id));
+        }
+        results
+    }
+
+    /// The known blobs among `roots` and all that these refer to. Named blobs, the inputs of Optimizations and live checkpoints
+    /// are always roots.
+    fn reachable_from(&self, mut roots: Vec<BlobId>) -> BTreeSet<BlobId> {
+        let catalog = self.catalog();
+        let named = catalog.blobs().keys().filter(|id| catalog.name(id, None).is_some());
+        roots.extend(named.copied());
+        for optimization in self.facts.optimizations.values() {
+            let words = optimization.spec.data_words().unwrap_or_default();
+            roots.extend(words.iter().filter_map(|word| word.blob()));
+        }
+        roots.extend(self.live_checkpoints());
+
+        let mut reachable = self.with_parts_and_times(roots);
+        reachable.retain(|id| catalog.blobs().contains_key(id));
+        reachable
+    }
+
+    /// These blobs, their parts at any depth, and the file times of the snapshots among them.
+    fn with_parts_and_times(&self, blobs: Vec<BlobId>) -> BTreeSet<BlobId> {
+        let with_parts = self.catalog().with_parts(blobs);
+        self.facts.provenance.with_times(with_parts)
+    }
+
+    /// The live blobs, and all checkpoints that tasks keep.
+    pub(super) fn retained_blobs(&self) -> BTreeSet<BlobId> {
+        let mut retained = self.live_blobs();
+        retained.extend(self.kept_checkpoints());
+        retained
+    }
+
+    /// The checkpoints in the histories of all tasks, with their parts.
+    #[must_use]
+    pub fn kept_checkpoints(&self) -> BTreeSet<BlobId> {
+        let mut trees = Vec::new();
+        for of_task in self.facts.history.kept.values() {
+            trees.extend(of_task.kept().iter().map(|checkpoint| checkpoint.tree));
+        }
+        self.catalog().with_parts(trees)
     }
 
     /// The blobs that the runs of a queue have written and those of its Trainings, with their parts.
     #[must_use]
     pub fn outputs_of(&self, queue: &QueueName) -> BTreeSet<BlobId> {
         let facts = &self.facts;
-        let catalog = self.catalog();
-        let runs = facts.runs.values().map(|it| (&it.id, &it.queue, it.spec.pool()));
-        let trainings =
-            facts.trainings.values().map(|it| (&it.id, &it.queue, it.spec.pools().next()));
-        let searches = facts.optimizations.values().map(|it| (&it.id, &it.queue, it.spec.pool()));
-        let own = runs.chain(trainings).chain(searches).filter(|(_, of, _)| *of == queue);
-        let written = own.flat_map(|(id, _, pool)| {
-            self.products_of(id).filter(move |blob| !catalog.withholds(pool, blob))
-        });
-        // The leader has packed these.
-        let games = facts
-            .runs
-            .values()
-            .filter(|it| it.queue == *queue)
-            .flat_map(|it| it.ledger.games.blobs());
-        catalog.with_parts(written.chain(games))
+        let mut outputs = Vec::new();
+        for run in facts.runs.values() {
+            if run.queue == *queue {
+                outputs.extend(self.readable_products(&run.id, run.spec.pool()));
+                // The leader has packed these.
+                outputs.extend(run.ledger.games.blobs());
+            }
+        }
+        for training in facts.trainings.values() {
+            if training.queue == *queue {
+                outputs.extend(self.readable_products(&training.id, training.spec.pools().next()));
+            }
+        }
+        for optimization in facts.optimizations.values() {
+            if optimization.queue == *queue {
+                outputs.extend(self.readable_products(&optimization.id, optimization.spec.pool()));
+            }
+        }
+        self.catalog().with_parts(outputs)
+    }
+
+    /// [`Self::products_of`], without the blobs that are withheld from the namespace of `pool`.
+    fn readable_products(&self, id: &RunId, pool: Option<&str>) -> Vec<BlobId> {
+        self.products_of(id).filter(|blob| !self.catalog().withholds(pool, blob)).collect()
     }
 
     /// The blobs that a run or an Optimization has written, or those of a Training.
     pub(super) fn products_of(&self, id: &RunId) -> impl Iterator<Item = BlobId> {
         let facts = &self.facts;
-        let of_run = facts.runs.get(id).into_iter().flat_map(|it| it.products());
-        let of_training = facts.trainings.get(id).into_iter().flat_map(|it| it.blobs());
-        of_run
-            .chain(of_training)
-            .chain(facts.output_blobs(id))
-            .chain(facts.provenance.failed_blobs(id))
+        let of_run = facts.runs.get(id).into_iter().flat_map(|run| run.products());
+        let of_training = facts.trainings.get(id).into_iter().flat_map(|training| training.blobs());
+        let output_files = facts.output_blobs(id);
+        let of_failed_tasks = facts.provenance.failed_blobs(id);
+        of_run.chain(of_training).chain(output_files).chain(of_failed_tasks)
     }
 
     /// The changes that forget all blobs which nothing retains.
     #[must_use]
     pub fn clean_up(&self, now: Moment) -> Vec<DataChange> {
         let unused_since = Moment(now.0.saturating_sub(limits::BLOB_GRACE.0));
-        let catalog = &self.facts.catalog;
-        let (mut spare, in_use): (Vec<BlobId>, Vec<BlobId>) =
+        let catalog = self.catalog();
+        // The catalog protects a blob that is named, pinned or recently used.
+        let (mut spare, protected): (Vec<BlobId>, Vec<BlobId>) =
             catalog.blobs().keys().partition(|id| catalog.is_spare(id, unused_since));
         if spare.is_empty() {
             return Vec::new();
         }
-        let in_use = self.facts.provenance.with_times(catalog.with_parts(in_use));
+        let protected = self.with_parts_and_times(protected);
         let retained = self.retained_blobs();
-        spare.retain(|id| !retained.contains(id) && !in_use.contains(id));
-        // A part can only go with or after the blobs that retain it.
-        spare.sort_by_key(|id| catalog.parts(id).next().is_none());
+        spare.retain(|id| !retained.contains(id) && !protected.contains(id));
+
+        // A part can only go with or after the blobs that retain it, so blobs with parts come first.
+        let has_no_parts = |id: &BlobId| catalog.parts(id).next().is_none();
+        spare.sort_by_key(has_no_parts);
         spare
             .chunks(limits::BATCH_ITEMS_MAX)
             .map(|blobs| DataChange::Forget { blobs: blobs.to_vec(), unused_since })

@@ -21,11 +21,14 @@ impl Run {
     /// The outputs and stored results of its done tasks, each with the index of its task.
     pub(crate) fn written(&self) -> impl Iterator<Item = (u32, BlobId)> {
         let words = self.spec.data_words().unwrap_or_default();
-        let writes = words.iter().any(|word| word.blob().is_none())
-            || !self.spec.program().workspace.output.is_empty();
+        let has_named_outputs = words.iter().any(|word| word.blob().is_none());
+        let has_output_patterns = !self.spec.program().workspace.output.is_empty();
+        let has_outputs = has_named_outputs || has_output_patterns;
         self.ledger.tasks.done.iter().flat_map(move |(index, end)| {
             let stored = StoredResult::blob_in(&end.text);
-            let outputs = BlobId::all_in(if writes { &end.text } else { "" });
+            // If the run declares no outputs, a digest in a result is ordinary text and retains no blob.
+            let searched: &str = if has_outputs { &end.text } else { "" };
+            let outputs = BlobId::all_in(searched);
             stored.into_iter().chain(outputs).map(move |blob| (index, blob))
         })
     }

@@ -1,6 +1,8 @@
 //! The blobs that a Training keeps.
 
 use alloc::collections::BTreeSet;
+use alloc::sync::Arc;
+use alloc::vec::Vec;
 
 use super::league::newest_before;
 use super::{GateMode, Generation, Stage, Training};
@@ -14,24 +16,58 @@ const GENERATIONS_DENSE: u32 = 32;
 impl Training {
     /// The blobs that it needs: the shards of its window, all manifests, the inputs of all revisions, and its kept models.
     pub fn blobs(&self) -> impl Iterator<Item = BlobId> {
-        let played = self.generations.iter().skip(1).flat_map(|it| &it.played);
-        played.flat_map(|it| it.shards.iter().copied()).chain(self.blobs_without_games())
+        // Generation 0 has imported games only.
+        let self_play_games = self.generations.iter().skip(1).flat_map(shards_of);
+        self_play_games.chain(self.blobs_without_games())
     }
 
     /// The same without the games that it could play again.
     pub(crate) fn blobs_without_games(&self) -> impl Iterator<Item = BlobId> {
-        let manifests = self.generations.iter().flat_map(|it| it.lesson).map(|it| it.manifest);
-        let imported = self.generations.iter().take(1).flat_map(|it| &it.played);
-        let archived = self.archived_models().filter_map(|model| self.generation(model)?.model);
-        let proven = self.reigns.iter().map(|it| it.model).filter(|it| !self.is_routine(*it));
-        let words = self.specs().flat_map(|spec| spec.data_words()).flatten();
-        let newest = self.generations.iter().rev().take(limits::CURVES_GENERATIONS_MAX);
-        manifests
-            .chain(newest.filter_map(|it| it.model?.curves))
-            .chain(imported.flat_map(|it| it.shards.iter().copied()))
-            .chain(archived.flat_map(|model| [Some(model.digest), model.state]).flatten())
-            .chain(proven.chain(self.playing_models()).filter_map(|model| self.digest(model)))
-            .chain(words.filter_map(|word| word.blob()))
+        let mut blobs = Vec::new();
+        for generation in &self.generations {
+            blobs.extend(generation.lesson.map(|lesson| lesson.manifest));
+        }
+        for generation in self.generations.iter().rev().take(limits::CURVES_GENERATIONS_MAX) {
+            blobs.extend(generation.model.and_then(|model| model.curves));
+        }
+        // Imported games cannot be played again.
+        if let Some(imported) = self.generations.first() {
+            blobs.extend(shards_of(imported));
+        }
+        for number in self.archived_models() {
+            if let Some(model) = self.generation(number).and_then(|generation| generation.model) {
+                blobs.push(model.digest);
+                blobs.extend(model.state);
+            }
+        }
+        // The first model and the champions that had to prove better stay for good, without their states.
+        for reign in &self.reigns {
+            if !self.is_routine(reign.model) {
+                blobs.extend(self.digest(reign.model));
+            }
+        }
+        for number in self.playing_models() {
+            blobs.extend(self.digest(number));
+        }
+        for spec in self.specs() {
+            let words = spec.data_words().unwrap_or_default();
+            blobs.extend(words.iter().filter_map(|word| word.blob()));
+        }
+        blobs.into_iter()
+    }
+
+    /// Stops retaining the games that have left the window, which now begins at the generation `oldest`. A generation that
+    /// waits for a replay keeps its shards, since the replay is compared with them.
+    pub(crate) fn release_games_before(&mut self, oldest: u32) {
+        for generation in self.generations.iter_mut().take(oldest as usize) {
+            if !generation.wants_replay
+                && let Some(played) = &mut generation.played
+                && !played.shards.is_empty()
+            {
+                played.shards = Arc::default();
+                played.sizes = Arc::default();
+            }
+        }
     }
 
     /// Whether a model could become champion without proving better, as nearly all then do.
@@ -40,43 +76,80 @@ impl Training {
     }
 
     /// The models that a trainer may go on from, so their states are kept too.
-    fn archived_models(&self) -> impl Iterator<Item = u32> {
-        let champions = self.reigns.iter().filter(|reign| {
-            let age = self.settled.saturating_sub(reign.model);
-            reign.by_hand.is_some()
-                || reign.model.is_multiple_of((age / GENERATIONS_DENSE + 1).next_power_of_two())
-        });
-        let trained = self.numbered().rev().filter(|(_, it)| it.model.is_some());
-        let recent = trained.take(limits::GENERATIONS_RECENT as usize).map(|(model, _)| model);
-        champions.map(|reign| reign.model).chain(self.champion()).chain(recent)
+    fn archived_models(&self) -> Vec<u32> {
+        let mut models = Vec::new();
+        for reign in &self.reigns {
+            if reign.by_hand.is_some() || self.survives_thinning(reign.model) {
+                models.push(reign.model);
+            }
+        }
+        models.extend(self.champion());
+        // The newest models stay even if they never were champions.
+        let trained = self.numbered().rev().filter(|(_, generation)| generation.model.is_some());
+        models.extend(trained.take(limits::GENERATIONS_RECENT as usize).map(|(number, _)| number));
+        models
+    }
+
+    /// Whether a champion is among those that stay at its age. See [`GENERATIONS_DENSE`].
+    fn survives_thinning(&self, model: u32) -> bool {
+        let age = self.settled.saturating_sub(model);
+        let spacing = (age / GENERATIONS_DENSE + 1).next_power_of_two();
+        model.is_multiple_of(spacing)
     }
 
     /// The models that may still play shards, replays or rating matches.
     fn playing_models(&self) -> BTreeSet<u32> {
-        let in_window = self
-            .generations
-            .iter()
-            .filter(|it| it.played.as_ref().is_none_or(|played| !played.shards.is_empty()));
-        let unplayed = self.generations.iter().skip(1).filter(|it| it.played.is_none());
-        let mut models = BTreeSet::from_iter(unplayed.map(|it| it.player));
+        let next_players = self.next_players();
+        let mut models = next_players.clone();
+
+        // In a league, each of them may meet the members before it.
+        if let Some(league) = &self.spec.league {
+            let members = self.league_members();
+            for player in next_players {
+                models.extend(newest_before(&members, player, league));
+            }
+        }
+
+        // A lost shard is played again by the same models, until its generation has left the window.
+        for generation in &self.generations {
+            let has_left_window =
+                generation.played.as_ref().is_some_and(|played| played.shards.is_empty());
+            if !has_left_window {
+                models.extend(generation.players());
+            }
+        }
+
+        // The next champion is rated against the newest ones.
+        let furthest_back = self.spec.rating_back.last().map_or(0, |back| *back as usize);
+        models.extend(self.rated_champions().into_iter().rev().take(furthest_back));
+
+        for (model, stage) in self.due_matches() {
+            models.insert(model);
+            models.extend(stage.older());
+        }
+        models
+    }
+
+    /// The players of the generations that are open, and the champions that may play the coming ones.
+    fn next_players(&self) -> BTreeSet<u32> {
+        let mut players = BTreeSet::new();
+        for generation in self.generations.iter().skip(1) {
+            if generation.played.is_none() {
+                players.insert(generation.player);
+            }
+        }
+        // A new champion may have to wait for its first generation. Its predecessors play until then.
         for reign in self.reigns.iter().rev() {
-            models.insert(reign.model);
+            players.insert(reign.model);
             if reign.plays_from <= self.next_generation() {
                 break;
             }
         }
-        if let Some(league) = &self.spec.league {
-            let members = self.league_members();
-            let earlier =
-                models.clone().into_iter().flat_map(|it| newest_before(&members, it, league));
-            models.extend(earlier);
-        }
-        models.extend(in_window.flat_map(Generation::players));
-        let back = self.spec.rating_back.last().map_or(0, |back| *back as usize);
-        models.extend(self.rated_champions().into_iter().rev().take(back));
-        for (model, stage) in self.due_matches() {
-            models.extend([model].into_iter().chain(stage.older()));
-        }
-        models
+        players
     }
+}
+
+/// The shards that a generation still has.
+fn shards_of(generation: &Generation) -> impl Iterator<Item = BlobId> {
+    generation.played.iter().flat_map(|played| played.shards.iter().copied())
 }

@@ -62,8 +62,9 @@ impl History {
         &self,
         catalog: &Catalog,
     ) -> impl Iterator<Item = BlobId> {
-        let single = self.checkpoints.values().map(|(_, it)| it.tree);
-        single.chain(self.kept.values().flat_map(|it| it.live(catalog)))
+        let below_format_11 = self.checkpoints.values().map(|(_, checkpoint)| checkpoint.tree);
+        let of_histories = self.kept.values().flat_map(|of_task| of_task.live(catalog));
+        below_format_11.chain(of_histories)
     }
 
     pub(in crate::machine) fn count_start(&mut self, id: WorkId) {

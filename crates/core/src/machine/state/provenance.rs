@@ -81,21 +81,26 @@ impl ProvenanceState {
 
     /// Adds the times of the snapshots among these blobs.
     pub(in crate::machine) fn with_times(&self, mut blobs: BTreeSet<BlobId>) -> BTreeSet<BlobId> {
-        let of_runs = self.records.values().flat_map(|it| &it.code);
-        let of_runs = of_runs.filter_map(|it| Some((&it.snapshot, it.source.as_ref()?)));
-        let all =
-            self.uploads.iter().map(|(snapshot, _, source)| (snapshot, source)).chain(of_runs);
-        let times =
-            all.filter(|(snapshot, _)| blobs.contains(snapshot)).filter_map(|(_, it)| it.times);
-        blobs.extend(Vec::from_iter(times));
+        let mut times: Vec<BlobId> = Vec::new();
+        for (snapshot, _, source) in self.uploads.iter() {
+            if blobs.contains(snapshot) {
+                times.extend(source.times);
+            }
+        }
+        for code in self.records.values().flat_map(|record| &record.code) {
+            if blobs.contains(&code.snapshot)
+                && let Some(source) = &code.source
+            {
+                times.extend(source.times);
+            }
+        }
+        blobs.extend(times);
         blobs
     }
 
     pub(in crate::machine) fn failed_blobs(&self, id: &RunId) -> impl Iterator<Item = BlobId> {
-        self.records
-            .get(id)
-            .into_iter()
-            .flat_map(|it| it.failed_outputs.values())
-            .flat_map(|it| it.blobs())
+        let record = self.records.get(id);
+        let failed = record.into_iter().flat_map(|record| record.failed_outputs.values());
+        failed.flat_map(|outputs| outputs.blobs())
     }
 }

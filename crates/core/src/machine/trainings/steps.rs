@@ -164,15 +164,7 @@ impl Machine {
         let training = self.training(id)?;
         training.children.insert(run, (number, now));
         if let Some(lesson) = lesson {
-            let left = (0..lesson.oldest)
-                .zip(&mut training.generations)
-                .filter(|(_, it)| !it.wants_replay);
-            for played in left
-                .filter_map(|(_, it)| it.played.as_mut())
-                .filter(|played| !played.shards.is_empty())
-            {
-                (played.shards, played.sizes) = Default::default();
-            }
+            training.release_games_before(lesson.oldest);
             self.generation(id, number)?.lesson = Some(lesson);
             self.grant_to_run(id, Some(lesson.manifest));
             let details = spec.program().env.get("RINGRIFT_WINDOW_INFO");
