@@ -304,28 +304,34 @@ impl Machine {
 
     /// Forgets a run that ended long ago, at most one for each command.
     pub(super) fn forget_old_run(&mut self) {
-        let oldest = self.index.ended.first();
-        if self.facts.format >= FORMAT_WITH_TASKS
-            && oldest.is_some_and(|(at, _)| at.after(limits::RUN_KEPT) <= self.facts.now)
-        {
+        if self.facts.format < FORMAT_WITH_TASKS {
+            return;
+        }
+        let Some((ended, _)) = self.index.ended.first() else { return };
+        if ended.after(limits::RUN_KEPT) <= self.facts.now {
             self.forget_oldest_run();
         }
     }
 
+    /// Removes a run with its results and its records, and keeps its id from being used again. No blob is deleted here: the
+    /// next clean-up forgets those that are no longer retained.
     pub(super) fn drop_run(&mut self, id: &RunId) {
         if let Some(run) = self.facts.runs.remove(id) {
             self.index.remove_run(&run);
+            self.index.results.resize(&run, results::bytes_of(&run), 0);
+
+            // These retain blobs: output files, code snapshots, the files of failed tasks, checkpoints and logs.
+            self.facts.outputs.remove(id);
+            self.facts.provenance.forget(id);
+            self.facts.history.drop_run(id);
+
             self.facts.changed_runs.remove(id);
             self.facts.extended_runs.remove(id);
             self.facts.copies.remove(id);
             self.facts.pins.remove(id);
             self.facts.stopped_tests.remove(id);
-            self.facts.outputs.remove(id);
-            self.facts.provenance.forget(id);
-            self.facts.history.drop_run(id);
             self.facts.authors.runs.remove(id);
             self.facts.awaited_runs.remove(id);
-            self.index.results.resize(&run, results::bytes_of(&run), 0);
         }
         self.remember_past_run(id);
     }

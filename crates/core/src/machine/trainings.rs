@@ -316,7 +316,8 @@ impl Machine {
     }
 
     fn remove_training(&mut self, id: &RunId) -> Result<Reply, Refusal> {
-        for run in Vec::from_iter(self.training(id)?.children.keys().cloned()) {
+        let children: Vec<RunId> = self.training(id)?.children.keys().cloned().collect();
+        for run in children {
             self.drop_stage(id, Some(run))?;
         }
         self.facts.trainings.remove(id);
@@ -342,7 +343,9 @@ impl Machine {
     /// Cancels and forgets a run, if it is one of the Training.
     fn drop_stage(&mut self, id: &RunId, run: Option<RunId>) -> Result<(), Refusal> {
         let children = &mut self.training(id)?.children;
-        if let Some((run, (_, submitted))) = run.and_then(|run| children.remove_entry(&run)) {
+        if let Some(run) = run
+            && let Some((_generation, submitted)) = children.remove(&run)
+        {
             self.drop_child(&run, Some(submitted));
         }
         Ok(())

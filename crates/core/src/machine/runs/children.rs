@@ -79,7 +79,9 @@ impl Machine {
 
     /// Cancels and forgets a run, if it is the one of this submission. Its id can be used again.
     pub(in crate::machine) fn drop_child(&mut self, run: &RunId, submitted: Option<Moment>) {
-        if submitted.is_some_and(|submitted| self.child(run, submitted).is_some()) {
+        if let Some(submitted) = submitted
+            && self.child(run, submitted).is_some()
+        {
             let _has_ended = self.cancel_run(run);
             self.drop_run(run);
         }

@@ -230,6 +230,7 @@ impl Machine {
     /// Forgets an ended run with its results. Its id can then be used again.
     pub(in crate::machine) fn forget_run(&mut self, id: &RunId) -> Result<Reply, Refusal> {
         let Some(run) = self.run(id) else {
+            // A run that was dropped earlier may still block its id.
             let was_known = self.free_past_run(id);
             return if was_known { Ok(Reply::Done) } else { Err(Refusal::UnknownRun(id.clone())) };
         };
@@ -238,6 +239,7 @@ impl Machine {
         }
         self.check_not_awaited(id)?;
         self.drop_run(id);
+        // Dropping a run blocks its id.
         self.free_past_run(id);
         Ok(Reply::Done)
     }

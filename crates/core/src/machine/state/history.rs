@@ -94,6 +94,7 @@ impl History {
         remove(&mut self.fallbacks, first, last);
     }
 
+    /// Drops the checkpoints and fallbacks of all tasks of a run, and its logs.
     pub(in crate::machine) fn drop_run(&mut self, run: &RunId) {
         let first = TaskKey::OfJob(run.clone(), 0);
         let last = TaskKey::OfJob(run.clone(), u32::MAX);

@@ -31,7 +31,11 @@ impl ProvenanceState {
 
     pub(in crate::machine) fn forget(&mut self, id: &RunId) {
         self.records.remove(id);
-        self.without_image.retain(|_, runs| !(runs.remove(id) && runs.is_empty()));
+        self.without_image.retain(|_runner, runs| {
+            let was_listed = runs.remove(id);
+            let was_last = was_listed && runs.is_empty();
+            !was_last
+        });
     }
 
     pub(in crate::machine) fn describe(&mut self, new: Upload) {

@@ -235,10 +235,13 @@ impl Machine {
     pub(super) fn settle_generation(&mut self, id: &RunId, number: u32) -> Result<(), Refusal> {
         let training = self.training(id)?;
         training.settled = number;
-        let old = training.children.iter().filter(|(_, (generation, _))| {
-            generation.saturating_add(limits::GENERATIONS_RECENT) <= number
-        });
-        for run in old.map(|(run, _)| run.clone()).collect::<Vec<_>>() {
+        let mut old_runs = Vec::new();
+        for (run, (generation, _submitted)) in &training.children {
+            if generation.saturating_add(limits::GENERATIONS_RECENT) <= number {
+                old_runs.push(run.clone());
+            }
+        }
+        for run in old_runs {
             if self.run(&run).is_none_or(|run| run.ended.is_some()) {
                 self.drop_stage(id, Some(run))?;
             }
