@@ -49,12 +49,13 @@ pub fn print(parsed: ParsedArgs) -> Result<(), ConfigError> {
     }
     print(format!("\nslots: {slots}\ndata directory: {}", data_dir.display()));
     print(format!("disk limit: {disk_limit} %"));
-    print(match it.has_swim() {
-        true => format!(
+    print(if it.has_swim() {
+        format!(
             "SWIM: failure timeout {:?}, ping interval {:?}, suspicion timeout {:?}, gossip interval {:?}",
             it.failure_timeout, it.probe_period, it.suspicion, it.gossip_period
-        ),
-        false => "SWIM: off".to_owned(),
+        )
+    } else {
+        "SWIM: off".to_owned()
     });
     print(format!(
         "heartbeats, where they are used: every {:?}, failed after {:?}",

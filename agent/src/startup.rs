@@ -281,11 +281,10 @@ impl Agent {
             ),
             None => String::new(),
         };
-        let swim = match self.service.app.requests.gossip.profile().has_swim() {
-            true => {
-                format!("swim {}/udp", self.service.app.requests.gossip.listen_address().port())
-            }
-            false => "no swim".to_owned(),
+        let swim = if self.service.app.requests.gossip.profile().has_swim() {
+            format!("swim {}/udp", self.service.app.requests.gossip.listen_address().port())
+        } else {
+            "no swim".to_owned()
         };
         format!(
             "ringrift-agent {} listens on http://{} ({swim}, {raft}), {reserve}stores in {}",

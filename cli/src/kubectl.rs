@@ -134,12 +134,15 @@ fn open(
         "--output",
         SERVICES,
     ]);
-    let services = services.map_err(|it| match it.message.contains("orbidden") {
-        true => Failure::failed(format!(
-            "{}; check {INSTALLED_IN}, or ask for the chart's selfService.enabled",
-            it.message
-        )),
-        false => it,
+    let services = services.map_err(|it| {
+        if it.message.contains("orbidden") {
+            Failure::failed(format!(
+                "{}; check {INSTALLED_IN}, or ask for the chart's selfService.enabled",
+                it.message
+            ))
+        } else {
+            it
+        }
     })?;
     let [service] = services.lines().collect::<Vec<_>>()[..] else {
         let count = services.lines().count();

@@ -138,9 +138,12 @@ pub(crate) fn pools(meetings: Vec<Meeting>) -> Result<Vec<Pool>, Failure> {
 }
 
 async fn add_run(client: &Client, run_id: &str, tally: &mut Tally) -> Result<(), Failure> {
-    let status = client.run(run_id).await.map_err(|error| match Path::new(run_id).is_file() {
-        true => Failure::usage(format!("{run_id} is a file; rate its games with --file {run_id}")),
-        false => error.into(),
+    let status = client.run(run_id).await.map_err(|error| {
+        if Path::new(run_id).is_file() {
+            Failure::usage(format!("{run_id} is a file; rate its games with --file {run_id}"))
+        } else {
+            error.into()
+        }
     })?;
     if !status.kind.has_games() {
         return Err(Failure::failed(format!("{run_id} is a Job without games")));

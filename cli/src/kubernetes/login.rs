@@ -41,9 +41,10 @@ impl Login {
             token = login.request();
         }
         login.token = token.map_err(|Failure { message, .. }| {
-            let remedy = match message.contains("not found") {
-                true => "the namespace has had no run yet",
-                false => "name a namespace with -n in which you have the role edit or view",
+            let remedy = if message.contains("not found") {
+                "the namespace has had no run yet"
+            } else {
+                "name a namespace with -n in which you have the role edit or view"
             };
             Failure::failed(format!("{remedy}: {message}"))
         })?;

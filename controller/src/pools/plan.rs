@@ -150,9 +150,10 @@ pub(super) fn plan(sight: &Sight, memory: &mut Memory, now: Duration) -> Plan {
     // The free slots of a drained pod are of no use to waiting work.
     let draining =
         sight.drained().filter(|pod| sight.held_by(pod) > Some(0)).fold(0, |pods, _| pods + 1);
-    let needed = match draining > 0 && *slots > sight.load.runners.values().sum() {
-        true => needed.max(draining + 1).min(sizing.max),
-        false => needed,
+    let needed = if draining > 0 && *slots > sight.load.runners.values().sum() {
+        needed.max(draining + 1).min(sizing.max)
+    } else {
+        needed
     };
     if needed >= present {
         memory.needed = now;

@@ -71,9 +71,10 @@ fn secure(operation: &mut Value, route: &Route) {
     };
     let roles: Vec<_> =
         TOKEN_ROLES.iter().filter(|it| is_allowed(it.0)).map(|it| format!("`{}`", it.1)).collect();
-    let callers = match roles.is_empty() {
-        true => "No token allows it, only the cluster's secret.".to_owned(),
-        false => format!("Token roles: {}.", roles.join(", ")),
+    let callers = if roles.is_empty() {
+        "No token allows it, only the cluster's secret.".to_owned()
+    } else {
+        format!("Token roles: {}.", roles.join(", "))
     };
     let before = operation["description"].as_str().unwrap_or_default();
     operation["description"] = json!(format!("{before}\n\n{callers}").trim_start());

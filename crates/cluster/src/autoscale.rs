@@ -235,9 +235,10 @@ impl Autoscaler {
                     self.back_off(now);
                 }
                 // A drain that was lost or cancelled expires.
-                let drained = match drains || seen.is_leaving {
-                    true => Some(now),
-                    false => drained.filter(|at| now.since(*at) < RETRY),
+                let drained = if drains || seen.is_leaving {
+                    Some(now)
+                } else {
+                    drained.filter(|at| now.since(*at) < RETRY)
                 };
                 let next = Instance::Joined { idle_since, absent_since: None, drained, has_worked };
                 (next, drains.then(|| ScaleAction::Drain(name.into())))

@@ -19,9 +19,10 @@ pub fn run(directory: &Path, arguments: &[impl AsRef<OsStr>]) -> Result<Vec<u8>,
         .args(arguments)
         .stdin(Stdio::null());
     let output = git.output().map_err(|error| format!("cannot run git: {error}"))?;
-    match output.status.success() {
-        true => Ok(output.stdout),
-        false => Err(String::from_utf8_lossy(&output.stderr).trim().to_owned()),
+    if output.status.success() {
+        Ok(output.stdout)
+    } else {
+        Err(String::from_utf8_lossy(&output.stderr).trim().to_owned())
     }
 }
 

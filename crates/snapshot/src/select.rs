@@ -210,8 +210,9 @@ fn kind(
 
 /// A task of another user must not make the agent read a file of its own, such as the cluster's secret.
 pub(crate) fn check_owner(metadata: &Metadata, owner: Option<u32>) -> io::Result<()> {
-    match owner.is_none_or(|uid| uid == metadata.uid()) {
-        true => Ok(()),
-        false => Err(io::Error::other("it does not belong to the task's user")),
+    if owner.is_none_or(|uid| uid == metadata.uid()) {
+        Ok(())
+    } else {
+        Err(io::Error::other("it does not belong to the task's user"))
     }
 }

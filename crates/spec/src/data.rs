@@ -105,14 +105,16 @@ impl DataWord {
     /// Reads a word; `None` if the text is an ordinary one.
     #[must_use]
     pub fn read(text: &str) -> Option<Result<Self, String>> {
-        let output =
-            |name: &str| match is_plain_file_name(name) && name.len() <= limits::NAME_BYTES_MAX {
-                true => Ok(Self::Output(name.to_string())),
-                false => Err(format!(
+        let output = |name: &str| {
+            if is_plain_file_name(name) && name.len() <= limits::NAME_BYTES_MAX {
+                Ok(Self::Output(name.to_string()))
+            } else {
+                Err(format!(
                     "the output {} must have a name of letters, digits, '_' and '-'",
                     quoted(name)
-                )),
-            };
+                ))
+            }
+        };
         let input = text.strip_prefix(INPUT).map(|id| id.parse().map(Self::Input));
         let list = || text.strip_prefix(LIST).map(|id| id.parse().map(Self::List));
         input.or_else(list).or_else(|| text.strip_prefix(OUTPUT).map(output))

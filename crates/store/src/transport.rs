@@ -132,9 +132,10 @@ fn uploader(options: &ClientOptions) -> reqwest::Result<reqwest::Client> {
         roots.extend(value(Key::ProxyCaCertificate).map(|it| Certificate::from_pem(it.as_bytes())));
     }
     let roots = roots.into_iter().collect::<Result<Vec<_>, _>>()?;
-    match is_on(Key::NoSystemCertificates) {
-        true => client.tls_certs_only(roots).build(),
-        false => client.tls_certs_merge(roots).build(),
+    if is_on(Key::NoSystemCertificates) {
+        client.tls_certs_only(roots).build()
+    } else {
+        client.tls_certs_merge(roots).build()
     }
 }
 

@@ -428,9 +428,10 @@ impl Supervisor {
         };
         let Some(running) = self.running.as_mut().filter(has_outcome) else { return false };
         self.eviction.is_ordered |= self.alarm.has_rung();
-        let verdict = match running.has_task {
-            true => self.eviction.judge(since_boot(), running.tree.is_terminated()),
-            false => Verdict::Report,
+        let verdict = if running.has_task {
+            self.eviction.judge(since_boot(), running.tree.is_terminated())
+        } else {
+            Verdict::Report
         };
         match verdict {
             Verdict::Discard => {

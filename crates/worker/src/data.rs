@@ -125,9 +125,12 @@ impl Matching {
         });
         let warning = format!("ringrift: no file matches the output patterns {patterns:?}");
         // A task of another user could replace its own directory with a link to one of the agent.
-        (!patterns.is_empty()).then(|| match is_temporary || owner.is_none() {
-            true => format!("{warning}; the working directory has {}", listing(&directory)),
-            false => warning,
+        (!patterns.is_empty()).then(|| {
+            if is_temporary || owner.is_none() {
+                format!("{warning}; the working directory has {}", listing(&directory))
+            } else {
+                warning
+            }
         })
     }
 }

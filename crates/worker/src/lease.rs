@@ -154,9 +154,10 @@ impl Lease {
 
     /// The cluster has granted a lease of this length to a request from `sent`.
     pub(super) fn renew(&mut self, sent: Duration, length: Duration) {
-        let until = sent.saturating_add(match self.interruption.continues() {
-            true => DISCONNECTED_MAX.saturating_add(self.timing.margin(self.interruption)),
-            false => length,
+        let until = sent.saturating_add(if self.interruption.continues() {
+            DISCONNECTED_MAX.saturating_add(self.timing.margin(self.interruption))
+        } else {
+            length
         });
         self.until.send_if_modified(|held_until| {
             let is_later = until > *held_until;

@@ -186,9 +186,10 @@ impl Runners {
     /// Without a note the next agent would not know the program, and its supervisor would end it. The next runner of a pod needs
     /// it if the program fills the memory.
     fn for_successor(&self, note: &Note) -> Vec<u8> {
-        match self.supervisors.programs_outlive_agent() || self.pod.is_some() {
-            true => serde_json::to_vec(note).unwrap_or_default(),
-            false => Vec::new(),
+        if self.supervisors.programs_outlive_agent() || self.pod.is_some() {
+            serde_json::to_vec(note).unwrap_or_default()
+        } else {
+            Vec::new()
         }
     }
 }

@@ -136,11 +136,10 @@ impl Workspaces {
         let settings = if is_command { Vec::new() } else { vec![settings.as_str()] };
         // Only a first build shows what else the directory depends on.
         let first = build(&settings).await?;
-        let further = match is_command {
-            true => {
-                (!times.is_empty() && needs_other_times(&first.directory, &times)).then_some(times)
-            }
-            false => first.python.as_ref().and_then(|python| python.variables(task)),
+        let further = if is_command {
+            (!times.is_empty() && needs_other_times(&first.directory, &times)).then_some(times)
+        } else {
+            first.python.as_ref().and_then(|python| python.variables(task))
         };
         let Some(further) = further else { return Ok(first) };
         let second = build(&[&settings[..], &[&further]].concat()).await?;

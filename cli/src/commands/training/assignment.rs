@@ -64,9 +64,12 @@ fn path_of<'a>(
     spec: &TrainingSpec,
     current: &Value,
 ) -> Result<Vec<&'a str>, String> {
-    let below_settings = |name: &'a str| match spec.settings.contains_key(name) {
-        true => vec!["settings", name],
-        false => ["settings"].into_iter().chain(name.split('.')).collect(),
+    let below_settings = |name: &'a str| {
+        if spec.settings.contains_key(name) {
+            vec!["settings", name]
+        } else {
+            ["settings"].into_iter().chain(name.split('.')).collect()
+        }
     };
     let field = match name.split_once('.') {
         Some(("settings", rest)) => return Ok(below_settings(rest)),

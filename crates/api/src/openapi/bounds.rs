@@ -44,9 +44,10 @@ fn find<'a>(place: &str, schemas: &'a mut Value, paths: &'a mut Value) -> Option
     let (name, field) = place.split_once('.')?;
     let schema = schemas.get_mut(name)?;
     let pointer = format!("/properties/{field}");
-    match schema.get("oneOf").is_some() {
-        true => elements(schema, "oneOf").find_map(|variant| variant.pointer_mut(&pointer)),
-        false => schema.pointer_mut(&pointer),
+    if schema.get("oneOf").is_some() {
+        elements(schema, "oneOf").find_map(|variant| variant.pointer_mut(&pointer))
+    } else {
+        schema.pointer_mut(&pointer)
     }
 }
 
@@ -55,9 +56,12 @@ fn range<T: Serialize>(least: T, most: T) -> Value {
 }
 
 fn seconds(least: Span, most: Span) -> Value {
-    let number = |span: Span| match span.0.is_multiple_of(1_000) {
-        true => json!(span.0 / 1_000),
-        false => json!(convert::seconds(span)),
+    let number = |span: Span| {
+        if span.0.is_multiple_of(1_000) {
+            json!(span.0 / 1_000)
+        } else {
+            json!(convert::seconds(span))
+        }
     };
     range(number(least), number(most))
 }

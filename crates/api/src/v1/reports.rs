@@ -239,11 +239,12 @@ pub(crate) async fn plot(
     let Some(chart) =
         charts.into_iter().find(|chart| plot.as_ref().is_none_or(|name| *name == chart.name))
     else {
-        let text = match names.is_empty() {
-            true => format!(
+        let text = if names.is_empty() {
+            format!(
                 "{id} has no plot: gauntlets and tournaments get one with their first pair, and Trainings with their first rating or metric"
-            ),
-            false => format!("{id} has only these plots: {names}"),
+            )
+        } else {
+            format!("{id} has only these plots: {names}")
         };
         return Err(Failure::problem(Code::NotFound, text).at("plot"));
     };

@@ -67,9 +67,10 @@ impl Machine {
             trainings.chain(self.facts.optimizations.iter().map(|(id, it)| (id, it.started)));
         let parent = run.and_then(|run| loops.find(|(parent, _)| is_kept_for(parent, run)));
         let submitted = parent.map_or(submitted, |(_, started)| started);
-        match self.facts.format >= FORMAT_10 && submitted >= self.facts.catalog.embeds_since {
-            true => Placement::Anywhere,
-            false => Placement::Whole,
+        if self.facts.format >= FORMAT_10 && submitted >= self.facts.catalog.embeds_since {
+            Placement::Anywhere
+        } else {
+            Placement::Whole
         }
     }
 

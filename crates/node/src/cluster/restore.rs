@@ -168,11 +168,10 @@ fn bucket(location: Option<&str>) -> Result<Bucket, Refused> {
 fn list(args: &RestoreArgs) -> Result<(), Refused> {
     let bucket = bucket(args.store.as_deref())?;
     for name in block_on(bucket.all_backups())?.map_err(|it| Refused::of_store(&bucket, it))? {
-        match args.json {
-            true => {
-                println!("{}", json!({ "name": name.to_string(), "created_ms": name.created.0 }))
-            }
-            false => println!("{name}"),
+        if args.json {
+            println!("{}", json!({ "name": name.to_string(), "created_ms": name.created.0 }))
+        } else {
+            println!("{name}")
         }
     }
     Ok(())

@@ -84,9 +84,10 @@ async fn provide(
         return Ok(None);
     };
     let snapshot = context.runners.workspaces.set_up(upload, setup.as_deref(), data, &task).await?;
-    let checkout = match is_shared {
-        true => context.runners.workspaces.share(snapshot, key, &task).await?,
-        false => snapshot.copy_to(own, &task).await?,
+    let checkout = if is_shared {
+        context.runners.workspaces.share(snapshot, key, &task).await?
+    } else {
+        snapshot.copy_to(own, &task).await?
     };
     // The setup does not count towards the timeout.
     note.begun = context.reporter.now();

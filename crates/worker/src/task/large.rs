@@ -102,9 +102,10 @@ async fn record(
 /// The report on a pair, as if a persistent runner had replied with it. It is checked before [`fit_pair`] stores it.
 fn read_report(file: File, is_reply: bool) -> Result<ExactJson, CopyError> {
     let report: ExactJson = io::read_to_string(file)?.parse().map_err(io::Error::other)?;
-    Ok(match is_reply {
-        true => report,
-        false => ExactJson::of(&Fields::from([(WARM_REPORT_FIELD.to_owned(), report)])),
+    Ok(if is_reply {
+        report
+    } else {
+        ExactJson::of(&Fields::from([(WARM_REPORT_FIELD.to_owned(), report)]))
     })
 }
 

@@ -65,9 +65,10 @@ impl Model {
             None if !has_queue => Answer::Refused("UnknownQueue"),
             None => {
                 let news = TrainingNews::State(TrainingState::Running);
-                self.tell(match new.is_training() {
-                    true => Event::OfTraining { training: id.clone(), generation: 0, news },
-                    false => Event::OptimizationStarted { optimization: id.clone() },
+                self.tell(if new.is_training() {
+                    Event::OfTraining { training: id.clone(), generation: 0, news }
+                } else {
+                    Event::OptimizationStarted { optimization: id.clone() }
                 });
                 self.loops.push(new);
                 Answer::Run(true)

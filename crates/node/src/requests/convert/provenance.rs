@@ -211,8 +211,9 @@ fn package_difference(
 }
 
 fn subject(what: &str, is_one_node: bool) -> String {
-    match is_one_node {
-        true => format!("the {what} changed during the run"),
-        false => format!("its nodes differ in their {what}"),
+    if is_one_node {
+        format!("the {what} changed during the run")
+    } else {
+        format!("its nodes differ in their {what}")
     }
 }

@@ -33,11 +33,10 @@ pub fn training_object(
     let read = manifest.into_http(Target::Agents).map_err(inside("spec"))?;
     if read != wanted {
         let field = in_resource("Training", &difference(&json!(wanted), &json!(read)).join("."));
-        let problem = match field.contains("labels") {
-            true => {
-                "must agree with the labels of play, since all programs but the trainer share their pods"
-            }
-            false => "cannot be set in a resource",
+        let problem = if field.contains("labels") {
+            "must agree with the labels of play, since all programs but the trainer share their pods"
+        } else {
+            "cannot be set in a resource"
         };
         return Err(inside("spec")(ManifestError::new(&field, problem)));
     }
