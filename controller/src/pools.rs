@@ -77,19 +77,18 @@ pub(crate) async fn keep(context: &Arc<Context>) {
     let (pods, of_pods) = server::watch(server::within(kube, namespace), Some(LABEL));
     let lanes = Lanes::new();
     let permits = Arc::new(Semaphore::new(POOLS_AT_ONCE_MAX));
-    let (events, memories, troubles, obstacles, keys_told) = Default::default();
     let keeper = Keeper {
         context,
         pools,
         deployments,
         pods,
-        events,
+        events: Default::default(),
         lanes,
         permits,
-        memories,
-        troubles,
-        obstacles,
-        keys_told,
+        memories: Default::default(),
+        troubles: Default::default(),
+        obstacles: Default::default(),
+        keys_told: Default::default(),
     };
     tokio::select! {
         () = server::follow(of_pools) => {}

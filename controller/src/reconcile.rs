@@ -81,8 +81,14 @@ pub(crate) struct Runs {
 
 impl Runs {
     pub(crate) fn new(context: Arc<Context>) -> Self {
-        let (accounts, turns, retries, releases, told) = Default::default();
-        Self { context, accounts, turns, retries, releases, told }
+        Self {
+            context,
+            accounts: Default::default(),
+            turns: Default::default(),
+            retries: Default::default(),
+            releases: Default::default(),
+            told: Default::default(),
+        }
     }
 }
 

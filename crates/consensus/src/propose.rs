@@ -140,9 +140,14 @@ impl Proposer {
         clock: Clock,
     ) -> (Self, impl Future<Output = ()> + Send + use<>) {
         let (gate, waiting) = Gate::new();
-        let (stamper, jumps, skew_seconds) = Default::default();
-        let stamps =
-            Arc::new(Stamps { raft: raft.clone(), shared, clock, stamper, jumps, skew_seconds });
+        let stamps = Arc::new(Stamps {
+            raft: raft.clone(),
+            shared,
+            clock,
+            stamper: Default::default(),
+            jumps: Default::default(),
+            skew_seconds: Default::default(),
+        });
         let backlog = Arc::new(Backlog::default());
         let ending = Ending::default();
         let task =

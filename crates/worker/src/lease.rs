@@ -122,15 +122,14 @@ impl Lease {
         timing: Timing,
         interruption: Interruption,
     ) -> (Self, Holding) {
-        let (until, stop) = Default::default();
         let mut lease = Self {
             token: token.clone(),
             since,
             timing,
             interruption,
             evict_at: Duration::MAX,
-            until,
-            stop,
+            until: Default::default(),
+            stop: Default::default(),
         };
         lease.renew(sent, timing.lease);
         let holding = Holding {

@@ -99,9 +99,13 @@ pub(super) struct Slot {
 impl Slots {
     pub(super) fn new(slots: u32) -> Self {
         let permits = Semaphore::new(usize::try_from(slots).unwrap_or(0));
-        let (programs, pairs) = Default::default();
-        let state =
-            State { slots, programs, pairs, newest: WorkType::Process, ahead_max: u32::MAX };
+        let state = State {
+            slots,
+            programs: Default::default(),
+            pairs: Default::default(),
+            newest: WorkType::Process,
+            ahead_max: u32::MAX,
+        };
         Self {
             permits: Arc::new(permits),
             state: Arc::new(Mutex::new(state)),

@@ -122,18 +122,17 @@ impl Loop {
         assert_eq!(spec.validate(), Ok(()));
         let mut bench = Bench::default();
         bench.apply(Command::RaiseFormat { format }).unwrap();
-        let (held, manifests, weak, done, variables) = Default::default();
         let mut world = Self {
             bench,
             chance: Chance::new(seed),
-            held,
-            manifests,
+            held: Default::default(),
+            manifests: Default::default(),
             details: String::new(),
-            weak,
+            weak: Default::default(),
             broken: "none",
             noise: 0,
-            done,
-            variables,
+            done: Default::default(),
+            variables: Default::default(),
             nodes: &["a"],
             wrong: None,
             bad: &[],
