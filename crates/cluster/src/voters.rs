@@ -34,7 +34,7 @@ use ringrift_core::id::{NodeId, ZoneName};
 use ringrift_core::time::Span;
 pub use tenure::{Tenure, may_vote};
 pub use vacancy::{WARM_LEARNERS_MAX, displaced, has_room};
-pub use watch::{Look, Watch};
+pub use watch::{MemberSample, Watch};
 
 /// How careful the leader is. The defaults suit a cluster without an operator on duty.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -129,14 +129,14 @@ impl Kubernetes {
         &self,
         condition: &str,
         limit: Duration,
-        mut look: impl FnMut(&Self) -> Result<Look<T>, KubernetesError>,
+        mut look: impl FnMut(&Self) -> Result<Observation<T>, KubernetesError>,
     ) -> Result<T, KubernetesError> {
         let looks = limit.as_millis() / LOOK_EVERY.as_millis();
         let mut seen = String::new();
         for _ in 0..=looks {
             match look(self) {
-                Ok(Look::Found(found)) => return Ok(found),
-                Ok(Look::NotYet(answer)) => seen = answer,
+                Ok(Observation::Found(found)) => return Ok(found),
+                Ok(Observation::NotYet(answer)) => seen = answer,
                 Err(error) => seen = error.to_string(),
             }
             std::thread::sleep(LOOK_EVERY);
@@ -201,9 +201,9 @@ impl Drop for Kubernetes {
     }
 }
 
-/// The result of a look.
+/// The result of one poll of a condition.
 #[derive(Debug)]
-pub enum Look<T> {
+pub enum Observation<T> {
     /// The condition is true.
     Found(T),
     /// Not yet; this is there instead.

@@ -34,7 +34,7 @@ pub(super) struct Plot {
     pub(super) title: String,
     pub(super) x: Axis,
     pub(super) y: Axis,
-    pub(super) look: Look,
+    pub(super) style: PlotStyle,
     pub(super) series: Vec<Series>,
 }
 
@@ -45,7 +45,7 @@ pub(super) struct Axis {
 }
 
 /// How the points are shown.
-pub(super) enum Look {
+pub(super) enum PlotStyle {
     /// Groups of bars with these titles; a point's x is the number of its group.
     Bars(Vec<String>),
     /// The same with dots, for logarithmic axes, on which a bar has no foot.
@@ -124,11 +124,11 @@ fn heading(plot: &Plot, canvas: &Canvas<'_>) -> Drawn {
 fn on_axes<'a>(plot: &Plot, canvas: &Canvas<'a>, rest: &Canvas<'a>) -> Drawn {
     let points = || plot.series.iter().flat_map(|series| series.points.iter().copied());
     let y = range(points().map(|point| point.1), &plot.y);
-    let x = match &plot.look {
-        Look::Bars(groups) | Look::Dots(groups) => {
+    let x = match &plot.style {
+        PlotStyle::Bars(groups) | PlotStyle::Dots(groups) => {
             -0.5..f64::from(u32::try_from(groups.len())?) - 0.5
         }
-        Look::Lines => range(points().map(|point| point.0), &plot.x),
+        PlotStyle::Lines => range(points().map(|point| point.0), &plot.x),
     };
     let mut builder = ChartBuilder::on(rest);
     builder
@@ -157,9 +157,9 @@ where
     X: Ranged<ValueType = f64> + ValueFormatter<f64>,
     Y: Ranged<ValueType = f64> + ValueFormatter<f64>,
 {
-    let groups = match &plot.look {
-        Look::Bars(groups) | Look::Dots(groups) => Some(groups),
-        Look::Lines => None,
+    let groups = match &plot.style {
+        PlotStyle::Bars(groups) | PlotStyle::Dots(groups) => Some(groups),
+        PlotStyle::Lines => None,
     };
     let label = |value: &f64| number(*value);
     let mut mesh = chart.configure_mesh();
@@ -178,15 +178,15 @@ where
     mesh.draw()?;
     for (at, series) in plot.series.iter().enumerate() {
         let ink = colour(series.name);
-        match &plot.look {
-            Look::Lines => {
+        match &plot.style {
+            PlotStyle::Lines => {
                 chart.draw_series(LineSeries::new(series.points.clone(), ink.stroke_width(3)))?;
             }
-            Look::Bars(_) | Look::Dots(_) => {
+            PlotStyle::Bars(_) | PlotStyle::Dots(_) => {
                 let place = Place::of(at, plot.series.len());
                 let foot = chart.y_range().start;
                 values(canvas, &chart, series, &place)?;
-                let bars = matches!(plot.look, Look::Bars(_));
+                let bars = matches!(plot.style, PlotStyle::Bars(_));
                 let shape = |(x, y): &(f64, f64)| place.shape((*x, *y), foot, bars, ink);
                 chart.draw_series(series.points.iter().map(shape))?;
             }

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use super::plots::{Axis, Look, Plot, Series};
+use super::plots::{Axis, Plot, PlotStyle, Series};
 use crate::load::quantiles::Quantiles;
 use crate::report::{BATCHED, Measured, Report, Run};
 
@@ -144,7 +144,7 @@ fn throughput(report: &Report) -> Option<Section> {
         title: title.to_owned(),
         x: Axis { title: String::new(), logarithmic: false },
         y: Axis { title: "full cycles a second".to_owned(), logarithmic: false },
-        look: Look::Bars(titles[range.clone()].to_vec()),
+        style: PlotStyle::Bars(titles[range.clone()].to_vec()),
         series: series(&rows, range),
     };
     let mut plots = vec![bars(0..split, "throughput", "Throughput, one item a request")];
@@ -217,7 +217,7 @@ fn latency(report: &Report) -> Option<Section> {
             title: format!("Latency at {} operations a second", number(f64::from(rate))),
             x: Axis { title: String::new(), logarithmic: false },
             y: Axis { title: "milliseconds".to_owned(), logarithmic: true },
-            look: Look::Dots(titles.map(str::to_owned).to_vec()),
+            style: PlotStyle::Dots(titles.map(str::to_owned).to_vec()),
             series: series(&rows, 0..titles.len()),
         });
     }
@@ -275,7 +275,7 @@ fn failover(report: &Report) -> Option<Section> {
         title: "Leader killed: cumulative distribution of recovery time".to_owned(),
         x: Axis { title: "milliseconds after SIGKILL".to_owned(), logarithmic: true },
         y: Axis { title: "per cent".to_owned(), logarithmic: false },
-        look: Look::Lines,
+        style: PlotStyle::Lines,
         series,
     };
     Some(Section { title: "Failover", table, plots: vec![plot] })
@@ -338,7 +338,7 @@ fn depth(report: &Report) -> Option<Section> {
         title: "Throughput as the queue grows, 64 in flight".to_owned(),
         x: Axis { title: "items in the queue".to_owned(), logarithmic: true },
         y: Axis { title: "full cycles a second".to_owned(), logarithmic: false },
-        look: Look::Lines,
+        style: PlotStyle::Lines,
         series,
     };
     Some(Section { title: "Long queues", table, plots: vec![plot] })

@@ -347,7 +347,7 @@ fn the_watch_counts_from_the_first_look_and_starts_over_when_a_state_ends() {
     let look = |lives, behind| {
         let raft_id = 3;
         let silent_for = None;
-        vec![Look {
+        vec![MemberSample {
             raft_id,
             node_id: node(3),
             zone: None,

@@ -10,7 +10,7 @@ use crate::voters::{MemberHealth, Rules, Tenure};
 
 /// A member as the leader sees it at one moment.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Look {
+pub struct MemberSample {
     /// Its raft id.
     pub raft_id: u64,
     /// Its name.
@@ -46,7 +46,12 @@ struct Marks {
 impl Watch {
     /// Records the members at `now`, the time since the agent started, and adds for how long each has been
     /// in its state. Members that are missing in `looks` are forgotten.
-    pub fn look(&mut self, rules: &Rules, now: Span, looks: Vec<Look>) -> Vec<MemberHealth> {
+    pub fn look(
+        &mut self,
+        rules: &Rules,
+        now: Span,
+        looks: Vec<MemberSample>,
+    ) -> Vec<MemberHealth> {
         let begun = *self.since.get_or_insert(now);
         let mut marks = core::mem::take(&mut self.members);
         let mut members = Vec::with_capacity(looks.len());
@@ -56,7 +61,16 @@ impl Watch {
             keep(&mut mark.failed_since, !look.lives, now);
             keep(&mut mark.warm_since, close && look.lives, now);
             self.members.insert(look.raft_id, mark);
-            let Look { raft_id, node_id, zone, votes, tenure, lives: _, silent_for, behind } = look;
+            let MemberSample {
+                raft_id,
+                node_id,
+                zone,
+                votes,
+                tenure,
+                lives: _,
+                silent_for,
+                behind,
+            } = look;
             members.push(MemberHealth {
                 raft_id,
                 node_id,

@@ -5,7 +5,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use ringrift_harness::agents::built_programs;
-use ringrift_product::cluster::{Kubernetes, Look, TROUBLE_LIMIT, write_images};
+use ringrift_product::cluster::{Kubernetes, Observation, TROUBLE_LIMIT, write_images};
 use serde_json::{Value, json};
 
 pub(crate) type Checked<T> = Result<T, Box<dyn std::error::Error>>;
@@ -202,7 +202,7 @@ impl Lab {
                 "--output=jsonpath={.status}",
             ])?;
             let status = serde_json::from_str(&text).unwrap_or_default();
-            Ok(if is_so(&status) { Look::Found(status) } else { Look::NotYet(text) })
+            Ok(if is_so(&status) { Observation::Found(status) } else { Observation::NotYet(text) })
         })?)
     }
 
@@ -210,7 +210,11 @@ impl Lab {
     pub(crate) fn wait_for_none(&self, commands: &str) -> Checked<()> {
         Ok(self.cluster.wait_for(&format!("`{commands}` prints nothing"), LIMIT, |_| {
             let output = self.shell(commands).unwrap_or_else(|error| error.to_string());
-            Ok(if output.trim().is_empty() { Look::Found(()) } else { Look::NotYet(output) })
+            Ok(if output.trim().is_empty() {
+                Observation::Found(())
+            } else {
+                Observation::NotYet(output)
+            })
         })?)
     }
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ringrift_product::cluster::Look;
+use ringrift_product::cluster::Observation;
 use serde_json::{Value, json};
 
 use crate::e2e::lab::{Checked, LIMIT, Lab, holds};
@@ -25,8 +25,8 @@ pub(crate) fn an_outage_and_a_drain_change_no_model(lab: &Lab) -> Checked<()> {
     assert!(lab.shell("kubectl get nodes").is_err(), "the API server must be away");
     let last = lab.cluster.wait_for("three more generations", LIMIT, |_| {
         Ok(match settled() {
-            Ok(last) if last >= first + 3 => Look::Found(last),
-            other => Look::NotYet(format!("{other:?}")),
+            Ok(last) if last >= first + 3 => Observation::Found(last),
+            other => Observation::NotYet(format!("{other:?}")),
         })
     })?;
     println!("without the API server, the settled generations went from {first} to {last}");
@@ -95,7 +95,7 @@ pub(crate) fn the_openspiel_example_runs_and_is_changed(lab: &Lab) -> Checked<()
         let rows = lab.shell("kubectl ringrift -n lab training metrics training/zero --json");
         let rows = rows.unwrap_or_else(|error| error.to_string());
         let is_there = rows.lines().any(|row| serde_json::from_str(row).is_ok_and(is_revised));
-        Ok(if is_there { Look::Found(()) } else { Look::NotYet(rows) })
+        Ok(if is_there { Observation::Found(()) } else { Observation::NotYet(rows) })
     })?;
     ask("metrics")?;
     assert_eq!(

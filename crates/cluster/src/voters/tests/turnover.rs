@@ -112,7 +112,7 @@ fn a_day_of_losing_a_voter_every_90_seconds_keeps_the_majority() {
             view.members.push(member(next_id, false));
             next_id += 1;
         }
-        let looks = view.members.drain(..).map(|it| Look {
+        let looks = view.members.drain(..).map(|it| MemberSample {
             raft_id: it.raft_id,
             node_id: it.node_id,
             zone: None,

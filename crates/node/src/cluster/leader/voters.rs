@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use ringrift_cluster::membership::State;
-use ringrift_cluster::voters::{Change, Decision, LeaderView, Look, Watch, decide};
+use ringrift_cluster::voters::{Change, Decision, LeaderView, MemberSample, Watch, decide};
 use ringrift_consensus::duty::leads;
 use ringrift_consensus::{Consensus, Electorate, MemberProgress, MembershipError, Outlook};
 use ringrift_core::time::Span;
@@ -53,7 +53,7 @@ fn leader_view(
         // Suspicion is not enough: it may still be refuted. A member that runs as a client has no log.
         known.is_some_and(|member| member.state != State::Failed && member.raft_address.is_some())
     };
-    let look = |progress: &MemberProgress| Look {
+    let look = |progress: &MemberProgress| MemberSample {
         raft_id: progress.raft_id,
         node_id: progress.member.node_id.clone(),
         zone: progress.member.zone.clone(),
