@@ -182,7 +182,10 @@ impl Bucket {
         let mut histories = Vec::new();
         for cluster in self.clusters().await? {
             let mut names = self.backups(&cluster).await?;
-            names.retain(|name| is_named(name) || wanted.is_none_or(|id| id == cluster));
+            let is_cluster_wanted = wanted.is_none_or(|id| id == cluster);
+            if !is_cluster_wanted {
+                names.retain(is_named);
+            }
             histories.extend(self.history(&names).await?);
         }
         let mut candidates = lineage::tips(histories);
