@@ -15,6 +15,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use ringrift_client::stream::{Settings, StreamClient};
+use ringrift_core::command::FORMAT;
 use ringrift_core::id::{Token, WorkId};
 use ringrift_harness::agents::{Binaries, Cluster, SECRET, wait_for};
 use ringrift_wire::run::{JobSpec, Phase, RunSpec, Submit, default_queue};
@@ -222,6 +223,55 @@ async fn a_cluster_is_upgraded_rolled_back_and_upgraded_again_under_load() {
     // Both versions have uploaded the blobs of this one.
     let (_cluster, user) = user.restore(&store, &last_backup).await;
     stored.check_blobs(&user).await;
+}
+
+/// The output of `--version` after the program's name.
+fn version_of(program: PathBuf) -> String {
+    let output = Command::new(program).arg("--version").output().unwrap();
+    let line = String::from_utf8(output.stdout).unwrap();
+    line.trim_end().split_once(' ').unwrap().1.to_owned()
+}
+
+#[tokio::test]
+async fn status_and_doctor_name_the_node_that_still_runs_the_last_release() {
+    let released = previous();
+    let current = Binaries::locate(None).unwrap();
+    let old = version_of(released.agent());
+    let new = version_of(current.agent());
+    assert!(new.starts_with(&format!("{} (format {FORMAT}", env!("CARGO_PKG_VERSION"))), "{new}");
+    assert_eq!(version_of(current.cli()), new);
+    assert_eq!(version_of(current.match_runner()), new);
+
+    let dir = tempfile::tempdir().unwrap();
+    let mut cluster = Cluster::start_with(released, dir.path(), 2, 0, &[]).unwrap();
+    cluster.wait_until_agreed(2, START_LIMIT).await.unwrap();
+    cluster.binaries = current.clone();
+    assert!(cluster.agents[0].stop().await);
+    cluster.restart(0).unwrap();
+
+    let agents = cluster.agents[0].http.clone();
+    let user = User { cli: current.cli(), dir: dir.path().to_owned(), agents };
+    let status = wait_for("status names the old node", START_LIMIT, || async {
+        let status = String::from_utf8(user.call(SECRET, "status").await.stdout).unwrap();
+        if status.contains(&format!("\nversion {old} on agent-2\n")) {
+            Ok(Some(status))
+        } else {
+            Err(status)
+        }
+    });
+    let status = status.await.unwrap();
+    assert!(status.contains(&format!("\nversion {new}")), "{status}");
+
+    let report = user.call(SECRET, "doctor --no-tasks --json").await;
+    let report: serde_json::Value = serde_json::from_slice(&report.stdout).unwrap();
+    let mut findings = report["findings"].as_array().unwrap().clone();
+    findings.retain(|finding| finding["check"] == "versions" && finding["status"] != "ok");
+    assert_eq!(findings.len(), 1, "{report}");
+    assert_eq!(findings[0]["node_id"], "agent-2");
+    assert_eq!(
+        findings[0]["message"],
+        format!("the agent has version {old}, and this command {new}")
+    );
 }
 
 #[test]
