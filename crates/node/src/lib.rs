@@ -1,6 +1,6 @@
-//! A node without its routes: thin shells (gossip, consensus, disk, processes) around the core.
+//! An agent's part in its cluster: it joins by its settings, offers its capacity, carries out requests, and leads when elected.
 //!
-//! A shell carries bytes, time and effects between the world and `ringrift-core`. It does not decide.
+//! The decisions are made in `ringrift-core` and `ringrift-cluster`. Blobs, the network and the hardware have crates of their own.
 #![expect(missing_docs, reason = "items are public for the other crates of the agent alone")]
 
 pub mod cluster;
