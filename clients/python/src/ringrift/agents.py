@@ -15,10 +15,12 @@ import socket
 import ssl
 import time
 import weakref
+from multiprocessing.reduction import ForkingPickler
 from typing import IO, Any, Deque, Dict, Iterator, List, NamedTuple, Optional, Sequence, Tuple, Union
 from urllib.parse import urlsplit
 
 from . import secret
+from .pickle_context import IS_FOR_CLUSTER, READER
 from .problem import RingRiftError, invalid
 from .wire import Session, Status
 
@@ -54,6 +56,11 @@ PAUSES = (0.25, 0.5, 1.0, 2.0, 4.0)
 NAME_THE_SECRET = (
     f"Give the content of the cluster's token file with token= or {secret.TOKEN}, or its path with "
     f"token_file= or {secret.TOKEN_FILE}"
+)
+NO_CREDENTIALS = (
+    "this client comes from a pickle, which holds no credentials, and this machine has none for its cluster. "
+    'In a task, make a new one with Client(ADDRESS, token=os.environ["TOKEN"]), and pass the token as a secret: '
+    f'ringrift.task(env={{"TOKEN": "ringrift-secret:NAME"}}). Elsewhere, set {secret.TOKEN} or {secret.TOKEN_FILE}'
 )
 
 
@@ -164,17 +171,24 @@ def usual_agents() -> List[str]:
 class Agents:
     """The addresses of a cluster's agents. The one that replied last is asked first."""
 
+    # Pickles of released versions lack these two.
+    _token_file: Optional[str] = None
+    _marks: Tuple[bytes, ...] = ()
+    """They name the cluster of an unpickled client until it has found its credentials."""
+
     def __init__(
         self,
         addresses: Union[str, Sequence[str], None],
         secrets: List[str],
         timeout: float,
+        token_file: Union[str, os.PathLike[str], None] = None,
     ) -> None:
         if addresses is None:
             addresses = usual_agents()
         if isinstance(addresses, str):
             addresses = addresses.split(",")
         self._secrets = secrets
+        self._token_file = None if token_file is None else os.path.abspath(token_file)
         self._timeout = timeout
         self._tls: Optional[ssl.SSLContext] = None
         self._addresses: Tuple[str, ...] = tuple(map(self._url, addresses))
@@ -191,8 +205,60 @@ class Agents:
         self._kept: Deque[Connection] = collections.deque(maxlen=CONNECTIONS_KEPT)
 
     def __getstate__(self) -> Dict[str, Any]:
+        """A pickle for the cluster never has credentials. The user's own has them only if it would not work without."""
+        if IS_FOR_CLUSTER.get():
+            return {**self._state_without_credentials(), "_token_file": None}
+        if self._can_find_credentials_again():
+            return self._state_without_credentials()
+        return self._state()
+
+    def __setstate__(self, state: Dict[str, Any]) -> None:
+        """A handle that a call returns works like its reader, whose credentials may be in no file or variable."""
+        self.__dict__.update(state)
+        reader = READER.get()
+        if reader is not None:
+            self._adopt(reader._secrets)
+
+    def __deepcopy__(self, _memo: Dict[int, Any]) -> Agents:
+        return restored(self._state())
+
+    def _state(self) -> Dict[str, Any]:
         """A copy makes its own connections."""
         return {**self.__dict__, "_tls": None, "confirmed": {}, "_kept": collections.deque(maxlen=CONNECTIONS_KEPT)}
+
+    def _state_without_credentials(self) -> Dict[str, Any]:
+        state = self._state()
+        if state["_secrets"]:
+            state["_marks"] = tuple(map(secret.mark_of, state["_secrets"]))
+            state["_secrets"] = []
+            # An address may mean another server elsewhere. With TLS, only an agent of this cluster gets a request.
+            state["_addresses"] = tuple(f"https://{url.partition('://')[2]}" for url in self._addresses)
+        return state
+
+    def _can_find_credentials_again(self) -> bool:
+        if any(urlsplit(url).scheme == "http" for url in self._addresses):
+            return False
+        # A pipe can be read only once.
+        path = self._token_file or os.environ.get(secret.TOKEN_FILE)
+        if path and not os.path.isfile(path):
+            return False
+        return credentials_here(self._token_file) == self._secrets
+
+    def _adopt(self, secrets: List[str]) -> None:
+        """Takes the credentials if it has been unpickled without any, and they belong to its cluster."""
+        if self._marks and any(secret.mark_of(one) in self._marks for one in secrets):
+            self._secrets = secrets
+            self._marks = ()
+
+    def _need_credentials(self) -> None:
+        """Loading a pickle must not fail, since a function may name a client without using it."""
+        if not self._marks:
+            return
+        if self._token_file is not None:
+            self._adopt(credentials_here(self._token_file))
+        self._adopt(credentials_here(None))
+        if self._marks:
+            raise RingRiftError("UNAUTHORIZED", NO_CREDENTIALS)
 
     def __repr__(self) -> str:
         return ", ".join(self._addresses)
@@ -236,6 +302,7 @@ class Agents:
 
     def environment(self) -> Dict[str, str]:
         """The environment in which the `ringrift` command uses these agents."""
+        self._need_credentials()
         env = {name: value for name, value in os.environ.items() if name not in (secret.TOKEN, secret.TOKEN_FILE)}
         token = {secret.TOKEN: "\n".join(self._secrets)} if self._secrets else {}
         return {**env, **token, AGENTS: ",".join(self._turns())}
@@ -274,6 +341,7 @@ class Agents:
 
     def _ask(self, request: Request) -> Reply:
         """Asks each agent, and all of them again while the cluster has no leader or is busy."""
+        self._need_credentials()
         reply = self._ask_each(request)
         for pause in PAUSES if request.may_repeat else ():
             if reply.code() not in PASSING_CODES:
@@ -400,6 +468,28 @@ class Agents:
         if scheme:
             return text
         return f"https://{text}" if self._secrets else f"http://{text}"
+
+
+def credentials_here(token_file: Optional[str]) -> List[str]:
+    """Those that a new client would find; empty if it could not read them."""
+    try:
+        return secret.find(None, token_file)
+    except (RingRiftError, OSError):
+        return []
+
+
+def restored(state: Dict[str, Any]) -> Agents:
+    agents = Agents.__new__(Agents)
+    agents.__dict__.update(state)
+    return agents
+
+
+def reduce_for_pipe(agents: Agents) -> Tuple[Any, ...]:
+    """`multiprocessing` stores nothing, and a pool may have begun before the token's variable was set."""
+    return restored, (agents.__getstate__() if IS_FOR_CLUSTER.get() else agents._state(),)
+
+
+ForkingPickler.register(Agents, reduce_for_pipe)
 
 
 def receive(response: http.client.HTTPResponse, sink: Optional[IO[bytes]]) -> bytes:

@@ -77,7 +77,8 @@ class Client:
     machine. `token` is the content of a token file, and `token_file` its path. `timeout` is the number of
     seconds after which a silent agent is given up and the next one is asked.
 
-    Threads may share a client.
+    Threads may share a client, and processes may get a copy. A task gets its copy without the credentials, and looks
+    for those of the same cluster on its node.
     """
 
     def __init__(
@@ -87,7 +88,7 @@ class Client:
         token_file: Union[str, os.PathLike[str], None] = None,
         timeout: float = 15.0,
     ) -> None:
-        self._agents = Agents(agents, secret.find(token, token_file), timeout)
+        self._agents = Agents(agents, secret.find(token, token_file), timeout, token_file)
         self._bundles: Dict[Hashable, str] = {}
 
     def __repr__(self) -> str:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import io
 import itertools
@@ -13,6 +14,7 @@ from . import blobs, wire
 from .exceptions import MARK, restore, task_failure
 from .fetching import with_pickles
 from .pauses import finish
+from .pickle_context import READER
 from .pickling import Definitions
 from .problem import RingRiftError
 from .progress import Progress
@@ -178,16 +180,26 @@ class Calls(Generic[Result]):
             at = marks.find(MISSING, page.get("next_offset") or self._count)
 
     def _value(self, result: TaskResult, pickled: Optional[Future[bytes]]) -> Result:
-        if pickled is not None:
-            return cast(Result, self._definitions.load(io.BytesIO(pickled.result())))
-        if blob := result.get("blob"):
-            return cast(Result, decoded(blobs.read(self.run._agents, str(blob)), self._definitions))
-        return cast(Result, unpack(result["result"] or {}, self._definitions))
+        with self._reading():
+            if pickled is not None:
+                return cast(Result, self._definitions.load(io.BytesIO(pickled.result())))
+            if blob := result.get("blob"):
+                return cast(Result, decoded(blobs.read(self.run._agents, str(blob)), self._definitions))
+            return cast(Result, unpack(result["result"] or {}, self._definitions))
+
+    @contextlib.contextmanager
+    def _reading(self) -> Iterator[None]:
+        before = READER.set(self.run._agents)
+        try:
+            yield
+        finally:
+            READER.reset(before)
 
     def _failure(self, call: wire.Task, status: RunStatus) -> RingRiftError:
         """The error for a call that has failed or will not come."""
         name, error = call["task"], call.get("error") or ""
         reason = status["message"] if call["status"] == "cancelled" else MARK.sub("", error)
         text = f"{name} {call['status']} on {call.get('node_id', 'no node')}: {reason}"
-        original = restore(error, lambda: self.run.logs(call["index"]), self._definitions)
+        with self._reading():
+            original = restore(error, lambda: self.run.logs(call["index"]), self._definitions)
         return task_failure(f"{text}\nIts output: ringrift logs {name}", original)

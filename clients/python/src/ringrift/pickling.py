@@ -19,6 +19,7 @@ from typing import IO, Any, Callable, Optional, TypeVar
 import cloudpickle
 
 from . import closures
+from .pickle_context import IS_FOR_CLUSTER
 
 
 class Shared:
@@ -146,7 +147,11 @@ class Pickler(cloudpickle.CloudPickler):  # type: ignore[misc]
 
     def chunks(self, value: Any) -> list[Any]:
         """Pickles a value, and returns all output so far as flat buffers."""
-        self.dump(value)
+        before = IS_FOR_CLUSTER.set(True)
+        try:
+            self.dump(value)
+        finally:
+            IS_FOR_CLUSTER.reset(before)
         self.written[:] = [chunk.raw() if type(chunk) is pickle.PickleBuffer else chunk for chunk in self.written]
         return self.written
 

@@ -7,6 +7,7 @@ that is trusted by itself needs no valid signature, so this one has none.
 
 from __future__ import annotations
 
+import functools
 import hashlib
 import hmac
 import os
@@ -98,6 +99,12 @@ def pin(secret: str) -> Tuple[bytes, bytes]:
         return bytes.fromhex(token[1]), bytes.fromhex(token[2])
     derived = hmac.digest(SALT, secret.encode(), "sha256")
     return expand(derived, b"name")[:8], public_key(expand(derived, b"certificate authority"))
+
+
+@functools.lru_cache(maxsize=16)
+def mark_of(secret: str) -> bytes:
+    """Names the cluster of a secret or token. Every agent shows it in its certificate to anyone who connects."""
+    return pin(secret)[0]
 
 
 def authority(secret: str) -> bytes:
