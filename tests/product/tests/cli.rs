@@ -449,6 +449,7 @@ async fn the_python_client_passes_its_tests_on_a_cluster() {
             .env("RINGRIFT_AGENTS", &agent)
             .env("RINGRIFT_CLUSTER_AUTH_TOKEN", SECRET)
             .env("CLI_UNDER_TEST", Binaries::locate(None).unwrap().cli())
+            .env("SECRETS_UNDER_TEST", dir.path().join("agent-1/secrets"))
             .stdin(Stdio::null())
             .kill_on_drop(true)
             .output()

@@ -18,6 +18,7 @@ PRECOMPILED = {
     "ringrift/closures.py",
     "ringrift/freshness.py",
     "ringrift/isolation.py",
+    "ringrift/masking.py",
     "ringrift/pickle_context.py",
     "cloudpickle/cloudpickle.py",
     "cloudpickle/cloudpickle_fast.py",

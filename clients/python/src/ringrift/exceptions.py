@@ -19,6 +19,7 @@ import zlib
 from collections.abc import Iterator
 from typing import Any, Callable
 
+from .masking import NO_SECRETS, TaskSecrets
 from .pickling import Definitions
 from .problem import RingRiftError
 
@@ -32,14 +33,17 @@ LOG_PREFIX = "ringrift: pickled exception "
 MARK = re.compile(r"\n\(exception ([0-9a-f]{32})\)")
 
 
-def report(error: BaseException, definitions: Definitions) -> str:
-    """Writes the traceback and the pickle to the log, and returns the task's error."""
+def report(error: BaseException, definitions: Definitions, secrets: TaskSecrets = NO_SECRETS) -> str:
+    """Writes the traceback and the pickle to the log, and returns the task's error.
+
+    A text is masked before it is cut, since the agent would not recognize a part of a secret.
+    """
     chain = list(causes(error))
-    links = [(forms_of(link, definitions), link.__suppress_context__) for link in chain]
+    links = [(forms_of(link, definitions, secrets), link.__suppress_context__) for link in chain]
     pickled = base64.b64encode(zlib.compress(pickle.dumps(links))).decode()
     whole = "Caused by ".join(f"{summary_of(link)}\n{steps_of(link)}" for link in chain)
-    print(f"{whole}{LOG_PREFIX}{pickled}", file=sys.__stderr__)
-    short = [f"{cut(summary_of(link), SUMMARY_BYTES_MAX)}\n{last_steps_of(link)}" for link in chain]
+    print(f"{secrets.mask_text(whole)}{LOG_PREFIX}{pickled}", file=sys.__stderr__)
+    short = [f"{short_summary_of(link, secrets)}\n{last_steps_of(link)}" for link in chain]
     text = cut("Caused by ".join(short), SUMMARY_BYTES_MAX + TRACEBACK_BYTES_MAX).rstrip()
     return f"{text}\n(exception {fingerprint(pickled)})"
 
@@ -96,16 +100,18 @@ def causes(error: BaseException | None) -> Iterator[BaseException]:
             error = error.__cause__ if error.__suppress_context__ else error.__context__
 
 
-def forms_of(error: BaseException, definitions: Definitions) -> list[bytes]:
+def forms_of(error: BaseException, definitions: Definitions, secrets: TaskSecrets = NO_SECRETS) -> list[bytes]:
     """Pickles of calls that make the exception, best first. The caller may lack a module that one of them needs."""
 
     def dumps(value: Any) -> bytes:
         with contextlib.suppress(Exception):
-            return b"".join(definitions.dump_result(value))
+            return secrets.mask(b"".join(definitions.dump_result(value)))
         return b""
 
     def portable(value: Any) -> Any:
-        return value if 0 < len(dumps(value)) <= PICKLE_BYTES_MAX else cut(str(value), PICKLE_BYTES_MAX)
+        if 0 < len(dumps(value)) <= PICKLE_BYTES_MAX:
+            return value
+        return cut(secrets.mask_text(str(value)), PICKLE_BYTES_MAX)
 
     forms = []
     with contextlib.suppress(Exception):
@@ -114,7 +120,7 @@ def forms_of(error: BaseException, definitions: Definitions) -> list[bytes]:
         forms.append(dumps((assemble, (type(error), tuple(map(portable, arguments)), attributes))))
         if type(error).__reduce__ is not builtin_base(type(error)).__reduce__:
             forms.append(dumps(portable(error.__reduce__()[:2])))
-    return [*forms, dumps((builtin_base(type(error)), (cut(summary_of(error), SUMMARY_BYTES_MAX),)))]
+    return [*forms, dumps((builtin_base(type(error)), (short_summary_of(error, secrets),)))]
 
 
 def load_chain(links: list[tuple[list[bytes], bool]], definitions: Definitions) -> BaseException | None:
@@ -166,6 +172,10 @@ def summary_of(error: BaseException) -> str:
     with contextlib.suppress(Exception):
         return f"{type(error).__name__}: {error}"
     return type(error).__name__
+
+
+def short_summary_of(error: BaseException, secrets: TaskSecrets) -> str:
+    return cut(secrets.mask_text(summary_of(error)), SUMMARY_BYTES_MAX)
 
 
 def steps_of(error: BaseException) -> str:

@@ -19,6 +19,7 @@ from typing import Any, Callable, Dict, Iterable, Tuple
 
 from .freshness import Freshness, pending_lines
 from .isolation import Frozen
+from .masking import TaskSecrets
 from .pickling import Definitions, load_function
 from .protocol import DECLINED, SETTINGS_VARIABLE, VERSION, take_streams
 from .values import BYTES_VARIABLE, FIRST_PACK_VARIABLE, PIECES, RETRY_VARIABLE, VARIABLE, reply, unpack, unsealed
@@ -39,6 +40,8 @@ class Runner:
 
     def __init__(self, freshness: Freshness) -> None:
         self._freshness = freshness
+        # A function may remove a secret from the environment once it has read it.
+        self._first_env = dict(os.environ)
         self._kept: Dict[str, Tuple[Call, Definitions]] = {}
 
     def enter(self) -> Callable[[Dict[str, Any]], Iterable[bytes]]:
@@ -46,6 +49,7 @@ class Runner:
         retry_on = os.environ.pop(RETRY_VARIABLE, "exit").split(",")
         settings = json.loads(os.environ.pop(SETTINGS_VARIABLE, "{}"))
         may_be_bytes = os.environ.pop(BYTES_VARIABLE, "") == "accepted"
+        secrets = TaskSecrets({name: self._first_env.get(name, "") for name in settings.get("secrets", ())})
         try:
             call, definitions = self._load(os.environ[VARIABLE])
         except Exception as error:
@@ -63,7 +67,7 @@ class Runner:
                 from .exceptions import report
 
                 sys.stdout.flush()
-                self._freshness.note_error(text := report(error, definitions))
+                self._freshness.note_error(text := report(error, definitions, secrets))
                 # A Python program would exit with this code.
                 code = error.code if isinstance(error, SystemExit) and isinstance(error.code, int) else 1
                 return failure(task, error=text, retry="exit" in retry_on or f"exit:{code}" in retry_on)

@@ -21,6 +21,7 @@ from .blobs import REFERENCE, Uploads
 from .capture import Code
 from .isolation import isolated
 from .items import Packs, rows_of_calls
+from .masking import SECRET
 from .pickling import Definitions
 from .problem import invalid
 from .progress import LOG
@@ -159,6 +160,7 @@ def settings_of(options: Mapping[str, Any]) -> dict[str, Any]:
         "executable": None if options.get("setup") else sys.executable,
         "path": [*map(str, path), *(["."] if root else [])],
         "scratch": bool(options.get("scratch") and not options.get("output")),
+        "secrets": sorted(name for name, value in (options.get("env") or {}).items() if str(value).startswith(SECRET)),
     }
 
 
