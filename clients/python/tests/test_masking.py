@@ -1,11 +1,16 @@
 """The secrets of a task in what a function raises and returns. `SECRETS_UNDER_TEST` is their directory on the node."""
 
+import logging
 import os
 import sys
 import unittest
 from pathlib import Path
+from unittest import mock
+
+import numpy as np
 
 import ringrift
+from ringrift import masking
 
 KEY = "open-sesame-1234"
 STARS = "*" * len(KEY)
@@ -83,3 +88,35 @@ class Exceptions(WithSecrets):
         with self.client.executor(max_workers=1, env=ENV) as executor:
             executor.submit(forget).result()
             self.assertEqual(executor.submit(connect).exception().args, (STARS,))
+
+
+class Values(WithSecrets):
+    def test_a_pickled_value_stays_exact_and_gets_a_warning(self):
+        for filler in (b"", bytes(100_000), np.zeros(1_000_000)):
+            calls = self.start(lambda _, filler=filler: (os.environ["KEY"], filler))
+            with self.assertLogs("ringrift") as logs:
+                [(key, returned)] = calls
+            self.assertEqual((key, len(returned)), (KEY, len(filler)))
+            self.assertRegex(logs.output[0], f"{calls.run.run_id}.* secret.*read token")
+            self.assertIn("the secret in KEY", calls.run.logs(0))
+
+    def test_a_plain_value_is_masked_and_gets_a_warning(self):
+        for count in (1, 10_000):
+            with self.assertLogs("ringrift") as logs:
+                values = list(self.start(lambda _, count=count: [os.environ["KEY"]] * count))
+            self.assertEqual(values, [["[secret]"] * count])
+            self.assertIn("[secret]", logs.output[0])
+
+    def test_a_future_warns_too(self):
+        with self.client.executor(env=ENV) as executor, self.assertLogs("ringrift") as logs:
+            executor.submit(lambda: np.frombuffer(bytes(200_000) + os.environb[b"KEY"], np.uint8)).result()
+        self.assertIn("read token", logs.output[0])
+
+    def test_other_values_get_none(self):
+        with mock.patch.object(logging.getLogger("ringrift"), "warning") as warning:
+            list(self.start(lambda _: (os.environ["OTHER"], "short", bytes(100_000))))
+        warning.assert_not_called()
+
+    def test_a_secret_may_lie_in_two_blocks(self):
+        chunk = memoryview(bytes(masking.BLOCK_BYTES - 1) + KEY.encode())
+        self.assertEqual(masking.TaskSecrets({"KEY": KEY}).variables_in([chunk]), ["KEY"])

@@ -17,9 +17,9 @@ from .pauses import finish
 from .pickle_context import READER
 from .pickling import Definitions
 from .problem import RingRiftError
-from .progress import Progress
+from .progress import Progress, warn_once
 from .run import PAGE, POLL_GROWTH, POLL_SECONDS_MAX, POLL_SECONDS_MIN, Outcome, Run, is_outage
-from .values import decoded, unpack
+from .values import HOLDS_SECRET, SECRET_WARNINGS, decoded, unpack
 from .wire import RunStatus, TaskResult
 
 Result = TypeVar("Result")
@@ -180,6 +180,8 @@ class Calls(Generic[Result]):
             at = marks.find(MISSING, page.get("next_offset") or self._count)
 
     def _value(self, result: TaskResult, pickled: Optional[Future[bytes]]) -> Result:
+        if warning := SECRET_WARNINGS.get((result["result"] or {}).get(HOLDS_SECRET, "")):
+            warn_once(f"a call of {self.run.run_id} has returned one of its secrets: {warning}")
         with self._reading():
             if pickled is not None:
                 return cast(Result, self._definitions.load(io.BytesIO(pickled.result())))

@@ -60,7 +60,7 @@ class Runner:
 
         def answer(task: Dict[str, Any]) -> Iterable[bytes]:
             try:
-                return reply(task["id"], call(task["payload"]), definitions, may_be_bytes)
+                return reply(task["id"], call(task["payload"]), definitions, may_be_bytes, secrets)
             except Declined as error:
                 return failure(task, error=f"{DECLINED}{error}")
             except BaseException as error:  # The function may call sys.exit.

@@ -8,9 +8,11 @@ import contextlib
 import io
 import itertools
 import json
+import sys
 import zlib
 from typing import Any, Dict, Iterable, Iterator, List
 
+from .masking import HIDDEN, NO_SECRETS, TaskSecrets
 from .pickling import Definitions
 from .problem import invalid
 
@@ -30,6 +32,12 @@ PICKLED = "pickled"
 """The field of the exact value, where JSON would change it: a tuple, an array, a number with many digits."""
 PIECES = "pieces"
 """The field with the places of a pickle in packs."""
+HOLDS_SECRET = "holds_secret"
+"""The field of a return value with a secret of its task. It names the form that has it: `PLAIN` or `PICKLED`."""
+SECRET_WARNINGS = {
+    PLAIN: f"a secret in a returned text becomes {HIDDEN}",
+    PICKLED: "a secret cannot be masked in a pickle, so every read token can see it; stop returning it, and replace it",
+}
 PICKLED_START = f'{{"{PICKLED}":"'.encode()
 PICKLED_END = b'"}'
 VALUE_BYTES_MAX = (1 << 30) + (1 << 20)
@@ -50,17 +58,34 @@ INTEGER_MAX = 2**63 - 1
 readable = json.JSONEncoder(allow_nan=False, ensure_ascii=False).encode
 
 
-def reply(task: str, value: Any, definitions: Definitions, may_be_bytes: bool = False) -> Iterable[bytes]:
+def reply(
+    task: str, value: Any, definitions: Definitions, may_be_bytes: bool = False, secrets: TaskSecrets = NO_SECRETS
+) -> Iterable[bytes]:
     """The line with a return value, in parts that spare a large one further copies."""
     start = f'{{"id":"{task}"'.encode()
     if is_exact(value):
-        return [start, b',"result":', json.dumps({PLAIN: value}).encode(), b"}\n"]
+        warning = warn_of_secrets(secrets, definitions.dump_result(value), PLAIN) if secrets else {}
+        return [start, b',"result":', json.dumps({PLAIN: value, **warning}).encode(), b"}\n"]
     chunks = definitions.dump_result(value)
-    if checked_size("result", chunks) <= INLINE_PICKLE_BYTES_MAX:
-        return [start, b',"result":', json.dumps(with_pickle(value, b"".join(chunks))).encode(), b"}\n"]
-    if may_be_bytes:
+    size = checked_size("result", chunks)
+    warning = warn_of_secrets(secrets, chunks, PICKLED) if secrets else {}
+    if size <= INLINE_PICKLE_BYTES_MAX:
+        return [start, b',"result":', json.dumps({**with_pickle(value, b"".join(chunks)), **warning}).encode(), b"}\n"]
+    # A reply of bytes has no fields, and so no room for a warning.
+    if may_be_bytes and not warning:
         return itertools.chain([start, b"="], escaped(chunks), [b"\n"])
-    return [start, b',"result":', PICKLED_START, base64.b64encode(b"".join(chunks)), PICKLED_END, b"}\n"]
+    end = f'","{HOLDS_SECRET}":"{PICKLED}"}}'.encode() if warning else PICKLED_END
+    return [start, b',"result":', PICKLED_START, base64.b64encode(b"".join(chunks)), end, b"}\n"]
+
+
+def warn_of_secrets(secrets: TaskSecrets, chunks: List[Any], form: str) -> Dict[str, str]:
+    """Warns in the task's log if this pickle holds a secret, and returns the field that tells the caller."""
+    variables = secrets.variables_in(chunks)
+    if not variables:
+        return {}
+    text = f"the returned value holds the secret in {', '.join(variables)}"
+    print(f"ringrift: {text}: {SECRET_WARNINGS[form]}", file=sys.__stderr__)
+    return {HOLDS_SECRET: form}
 
 
 def escaped(chunks: List[Any]) -> Iterator[bytes]:
