@@ -112,6 +112,16 @@ impl ExactJson {
         Self(RawValue::from_string(parts.collect()).unwrap_or_default())
     }
 
+    /// A copy in which `new` has replaced the name of each field, at any depth.
+    #[must_use]
+    pub fn map_names(&self, new: impl Fn(&str) -> String) -> Self {
+        let parts = segments(self.json()).map(|(segment, after)| match unquoted(segment) {
+            Some(name) if after.starts_with(':') => Cow::Owned(Value::from(new(&name)).to_string()),
+            Some(_) | None => Cow::Borrowed(segment),
+        });
+        Self(RawValue::from_string(parts.collect()).unwrap_or_default())
+    }
+
     /// A copy with the fields of every object in the order of their names. It recurses, so check [`Self::depth`] first.
     #[must_use]
     pub fn sorted(&self) -> Self {
@@ -274,6 +284,8 @@ mod tests {
         assert_eq!((exact.depth(), exact.strings().count()), (2, 1));
         let hidden = exact.map_strings(|_| "?".to_owned());
         assert_eq!(hidden.json(), r#"{"a":[3.10,1E999,-0,18446744073709551617],"é":"?"}"#);
+        let renamed = hidden.map_names(|name| format!("{name}!"));
+        assert_eq!(renamed.json(), r#"{"a!":[3.10,1E999,-0,18446744073709551617],"é!":"?"}"#);
         for damaged in ["1 2", "007", r#""\ud800""#, ""] {
             assert!(damaged.parse::<ExactJson>().is_err(), "{damaged}");
         }

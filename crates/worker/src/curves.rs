@@ -3,7 +3,9 @@
 //! It lies beside the trainer's outputs. Viewers read it there, and its summary becomes a blob when the trainer succeeds.
 
 use std::collections::BTreeMap;
-use std::io::{self, SeekFrom};
+use std::fs::OpenOptions;
+use std::io::{self, SeekFrom, Write as _};
+use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, fchown};
 use std::path::Path;
 
 use ringrift_spec::id::WorkId;
@@ -17,13 +19,20 @@ use tokio::io::{AsyncReadExt as _, AsyncSeekExt as _};
 use tokio::task::spawn_blocking;
 
 use crate::process::object::quote_non_finite;
+use crate::secrets::{HIDDEN, without};
 use crate::{data, spool};
 
 const FILE: &str = "ringrift-curves.jsonl";
+/// Has the lines of the trainer's secrets. Viewers know only its directory, also after a restart of the agent.
+const HIDDEN_FILE: &str = "ringrift-hidden";
+
+pub(crate) fn is_trainer(item: &WorkItem) -> bool {
+    item.training.as_ref().is_some_and(|training| training.role == "train")
+}
 
 /// Tells a trainer the path of the file.
 pub(crate) fn offer(item: &mut WorkItem, outputs: &Path) {
-    if item.training.as_ref().is_some_and(|it| it.role == "train") {
+    if is_trainer(item) {
         let mut config = item.config.fields();
         let is_persistent = config.get("payload").is_some_and(ExactJson::is_object);
         let (field, name) =
@@ -33,6 +42,18 @@ pub(crate) fn offer(item: &mut WorkItem, outputs: &Path) {
         config.insert(field.to_owned(), ExactJson::of(&variables));
         item.config = ExactJson::of(&config);
     }
+}
+
+/// Records the texts to hide in the names of curves, before the trainer begins. Its directory is never stored as a whole.
+pub(crate) fn hide(outputs: &Path, hidden: &[String]) -> io::Result<()> {
+    if hidden.is_empty() {
+        return Ok(());
+    }
+    let path = outputs.join(HIDDEN_FILE);
+    let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)?;
+    // `data::open` takes only files of the task's user, who has these secrets anyway.
+    fchown(&file, Some(outputs.metadata()?.uid()), None)?;
+    file.write_all(hidden.join("\n").as_bytes())
 }
 
 /// The curves of a running trainer; empty if it has none.
@@ -46,7 +67,25 @@ pub(crate) async fn read(outputs: &Path) -> io::Result<Curves> {
     let mut text = Vec::new();
     file.seek(SeekFrom::Start(metadata.len().saturating_sub(CURVES_FILE_BYTES_MAX))).await?;
     file.take(CURVES_FILE_BYTES_MAX).read_to_end(&mut text).await?;
-    Ok(spawn_blocking(move || summarize(&text)).await?)
+    let hidden = read_hidden(outputs).await?;
+    Ok(spawn_blocking(move || without_secrets(summarize(&text), &hidden)).await?)
+}
+
+async fn read_hidden(outputs: &Path) -> io::Result<String> {
+    let file = match data::open(&outputs.join(HIDDEN_FILE)).await {
+        Ok((file, _)) => file,
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(String::new()),
+        Err(error) => return Err(error),
+    };
+    let mut hidden = String::new();
+    file.take(CURVES_FILE_BYTES_MAX).read_to_string(&mut hidden).await?;
+    Ok(hidden)
+}
+
+fn without_secrets(curves: Curves, hidden: &str) -> Curves {
+    // The trainer can write to that file, and shorter lines would make a name grow.
+    let lines = hidden.lines().filter(|line| line.len() >= HIDDEN.len());
+    curves.into_iter().map(|(name, curve)| (without(lines.clone(), &name), curve)).collect()
 }
 
 /// Skips what is no number, and broken lines, since the last one may be half written.

@@ -8,15 +8,19 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
+use ringrift_spec::job::blobs::StoredResult;
+use ringrift_spec::play::batch::BatchSummary;
 use ringrift_spec::program::process::{SECRET, is_name_of_secret};
 use tokio::io::AsyncReadExt as _;
 
-use crate::process::{Attempt, Finished};
+use crate::process::{Attempt, Ending, Finished};
 
 /// Longest secret. The kernel takes no variable of twice this length.
 const BYTES_MAX: u64 = 64 * 1024;
 /// Stands for a secret in results and errors. Lines under eight bytes are not hidden, since results have them by chance.
 pub(super) const HIDDEN: &str = "[secret]";
+/// The worker may add these to a result before it hides secrets, and a secret may be a word such as `ringrift`.
+const OWN_FIELDS: [&str; 3] = [StoredResult::FIELD, StoredResult::BYTES_FIELD, BatchSummary::FIELD];
 
 /// The secrets of one task, by their names.
 #[derive(Clone)]
@@ -56,12 +60,25 @@ impl TaskSecrets {
     }
 
     pub(super) fn hide_in(&self, finished: &mut Finished) {
-        if !self.0.is_empty() {
-            finished.rewrite(&|text| {
-                self.lines().fold(text.to_owned(), |text, it| text.replace(it, HIDDEN))
+        if self.0.is_empty() {
+            return;
+        }
+        finished.rewrite(&|text| without(self.lines(), text));
+        if let Ending::Done { result } = &mut finished.ending {
+            *result = result.map_names(|name| {
+                if OWN_FIELDS.contains(&name) {
+                    name.to_owned()
+                } else {
+                    without(self.lines(), name)
+                }
             });
         }
     }
+}
+
+/// The text with [`HIDDEN`] in the place of each of these lines.
+pub(super) fn without<'a>(lines: impl Iterator<Item = &'a str>, text: &str) -> String {
+    lines.fold(text.to_owned(), |text, line| text.replace(line, HIDDEN))
 }
 
 /// Hides all texts, if the secrets that a program has are not known any more.

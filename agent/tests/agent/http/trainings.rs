@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use ringrift_wire::training::merge_patch;
 use serde_json::{Value, json};
+use tempfile::TempDir;
 
-use super::harness::{Reply, Running, start, until_within};
+use super::harness::{Reply, Running, launch, start, until_within};
 
 /// A game runner for which the first contestant wins every game with the same moves, if it has the settings.
 const RUNNER: &str = r#"
@@ -113,6 +114,37 @@ async fn a_shell_script_has_opponents_the_details_of_its_window_and_curves() {
     );
     let curve = json!({ "steps": [1, 2, 3, 4], "values": [10.0, 11.0, 10.0, 11.0] });
     assert_eq!(agent.get("/trainings/t/curves").await.ok()["curves"]["positions"], curve);
+    agent.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_secret_is_hidden_in_the_names_of_metrics_and_curves() {
+    let directory = TempDir::new().unwrap();
+    let secrets = directory.path().join("secrets");
+    std::fs::create_dir(&secrets).unwrap();
+    std::fs::write(secrets.join("key"), "open-sesame\n").unwrap();
+    let seen = directory.path().join("seen");
+    let agent = launch("--slots 2", directory).await;
+    agent.until_healthy().await;
+    let mut train = program(
+        r#"echo "{\"at/$KEY\": 1}" | tee $RINGRIFT_CURVES; until test -e $SEEN; do sleep 0.05; done"#,
+    );
+    train["env"] = json!({ "KEY": "ringrift-secret:key", "SEEN": seen });
+    begin(&agent, &spec(&json!({ "train": train }))).await.ok();
+    let expected = json!({ "at/[secret]": { "steps": [1], "values": [1.0] } });
+    let live = until_within(Duration::from_secs(120), "the trainer has a curve", || async {
+        Some(agent.get("/trainings/t/curves").await.ok())
+            .filter(|reply| reply.to_string().contains("at/"))
+    })
+    .await;
+    assert_eq!(live["curves"], expected);
+    std::fs::write(&seen, "").unwrap();
+    status_with(&agent, "phase", "complete").await;
+    assert_eq!(agent.get("/trainings/t/curves").await.ok()["curves"], expected);
+    for path in ["/trainings/t/metrics", "/runs/t.g1.train/results"] {
+        let text = agent.get(path).await.text;
+        assert!(text.contains("at/[secret]") && !text.contains("sesame"), "{text}");
+    }
     agent.stop().await;
 }
 

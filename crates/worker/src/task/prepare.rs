@@ -138,6 +138,14 @@ async fn with_secrets(
     let fault = match TaskSecrets::read(&context.runners.secrets_dir, &note.secrets).await {
         Ok(secrets) => {
             secrets.put_into(&mut attempt);
+            if crate::curves::is_trainer(&item)
+                && let Some(outputs) = &note.outputs
+                && let Err(error) = crate::curves::hide(&outputs.folder, &attempt.hidden)
+            {
+                let fault = format!("cannot record the secrets to hide in curves: {error}");
+                context.reporter.fail(work_id, holding, &fault, true).await;
+                return Err(ItemEnd::Settled);
+            }
             let mut prepared = Prepared { item, attempt, note, secrets, pins: Vec::new() };
             if prepared.item.workspace_key.is_some() {
                 prepared = Box::pin(directory::enter(prepared, holding, context)).await?;

@@ -96,7 +96,7 @@ impl<R: Read, W: Write> JsonCopy<R, W> {
                     this.value(0)?;
                     this.is_muted = true;
                 }
-                ("error", Some(b'"')) => error = Some(this.string(true)?),
+                ("error", Some(b'"')) => error = Some(this.string()?),
                 ("error", Some(b'n')) => this.scalar()?,
                 ("result" | "error", _) => return Err(CopyError::Syntax),
                 (name, first) => {
@@ -120,7 +120,7 @@ impl<R: Read, W: Write> JsonCopy<R, W> {
             Some(b'{') => {
                 self.sequence(b'{', b'}', |this| this.name().and_then(|_| this.value(depth + 1)))
             }
-            Some(b'"') => self.string(true).map(drop),
+            Some(b'"') => self.string().map(drop),
             Some(_) | None => self.scalar(),
         }
     }
@@ -158,12 +158,12 @@ impl<R: Read, W: Write> JsonCopy<R, W> {
     }
 
     fn name(&mut self) -> Copied<String> {
-        let name = self.string(false)?;
+        let name = self.string()?;
         self.punctuation(b':').map(|()| name)
     }
 
     /// Returns the beginning of the text.
-    fn string(&mut self, hides: bool) -> Copied<String> {
+    fn string(&mut self) -> Copied<String> {
         self.punctuation(b'"')?;
         let mut raw = Vec::new();
         let mut text = String::new();
@@ -180,11 +180,9 @@ impl<R: Read, W: Write> JsonCopy<R, W> {
             text.push_str(&decoded);
             // So may a secret.
             let mut held = 0;
-            if hides {
-                for secret in &self.hidden {
-                    text = text.replace(secret, HIDDEN);
-                    held = if is_last { 0 } else { secret.len().max(held) };
-                }
+            for secret in &self.hidden {
+                text = text.replace(secret, HIDDEN);
+                held = if is_last { 0 } else { secret.len().max(held) };
             }
             let rest = text.split_off(text.floor_char_boundary(text.len().saturating_sub(held)));
             if beginning.is_empty() {
@@ -300,6 +298,14 @@ mod tests {
             assert_eq!(json.replace(&filler, ""), r#"{"a":"😀€\\[secret]\\","b":[3.10,null]}"#);
             assert_eq!(ExactJson::of(&short).json(), r#"{"b":[3.10,null]}"#);
         }
+    }
+
+    #[test]
+    fn secrets_are_hidden_in_names() {
+        let line = r#"{"loss/pass\"wörd": 1, "a": {"pass\"wörd": 2}}"#;
+        let (json, short) = copied(line.as_bytes(), false).unwrap();
+        assert_eq!(json, r#"{"loss/[secret]":1,"a":{"[secret]":2}}"#);
+        assert_eq!(ExactJson::of(&short).json(), r#"{"a":{"[secret]":2},"loss/[secret]":1}"#);
     }
 
     #[test]
