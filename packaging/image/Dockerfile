@@ -1,5 +1,5 @@
 # The same image as `make image`, for machines with a container engine. From the repository's root:
-#   docker build -f packaging/image/Dockerfile --build-arg RINGRIFT_COMMIT=$(git rev-parse --short=8 HEAD) -t ringrift:dev .
+#   docker build -f packaging/image/Dockerfile --build-arg RINGRIFT_COMMIT=$(git rev-parse HEAD) -t ringrift:dev .
 FROM rust:1.95-slim-bookworm AS build
 WORKDIR /src
 COPY . .

@@ -7,7 +7,7 @@ use std::process::ExitCode;
 
 use ringrift_client::Client;
 use ringrift_wire::doctor::Finding;
-use ringrift_wire::version::ProgramBuild;
+use ringrift_wire::version::{ProgramBuild, VERSION};
 use serde_json::{Map, Value, json};
 
 use super::doctor;
@@ -67,7 +67,7 @@ pub(crate) async fn run(
     let view = async |path: &str| {
         client.get::<Value>(path).await.map_err(|error| json!({ "failed": error.to_string() }))
     };
-    let mut all = Map::from_iter([("version".to_owned(), env!("CARGO_PKG_VERSION").into())]);
+    let mut all = Map::from_iter([("version".to_owned(), VERSION.into())]);
     all.insert("build".to_owned(), json!(ProgramBuild::current()));
     let write = |all| output::file(file, format!("{:#}\n", Value::Object(all)).as_bytes());
     let status = client.status().await;

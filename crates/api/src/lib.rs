@@ -47,9 +47,6 @@ use crate::middleware::{auth, forward, observe, reply};
 use crate::pages::login;
 use crate::stream::Streams;
 
-/// Version of the agent, as it shows it.
-const VERSION: &str = env!("CARGO_PKG_VERSION");
-
 type MakeDocument = Box<dyn FnOnce() -> String + Send>;
 
 /// The state that handlers get. Most of them ask for the [`Requests`] alone.

@@ -52,7 +52,7 @@ pub struct Status {
     /// Version, format and commit of the agent; absent on agents of version 0.1.0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub build: Option<ProgramBuild>,
-    /// The storage format that the cluster uses, which is older than the agent's during an upgrade; absent on clients.
+    /// The storage format that the cluster uses, which is older than the agent's during an upgrade; absent on clients, and on agents of version 0.1.0.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub format: Option<u16>,
     /// Seconds since the agent started.

@@ -7,17 +7,29 @@ use ringrift_spec::format::FORMAT;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-static COMMIT: OnceLock<&'static str> = OnceLock::new();
+/// The version of all programs.
+pub const VERSION: &str = env!("CARGO_PKG_VERSION");
+/// Commits are compared as text, so all get the same length.
+const COMMIT_DIGITS: usize = 8;
+
+static COMMIT: OnceLock<String> = OnceLock::new();
 
 /// Records the commit that this program was built from, which is `option_env!("RINGRIFT_COMMIT")`.
 ///
 /// Each `main` does this first. If a library read the variable, each commit would rebuild all crates above it.
-pub fn set_commit(commit: Option<&'static str>) {
+pub fn set_commit(commit: Option<&str>) {
     if let Some(commit) = commit
         && !commit.is_empty()
     {
-        COMMIT.get_or_init(|| commit);
+        COMMIT.get_or_init(|| abbreviated(commit));
     }
+}
+
+/// Shortens the hash, and keeps a suffix such as `-dirty`.
+fn abbreviated(commit: &str) -> String {
+    let suffix = commit.trim_start_matches(|letter: char| letter.is_ascii_hexdigit());
+    let digits = commit.len() - suffix.len();
+    format!("{}{suffix}", &commit[..digits.min(COMMIT_DIGITS)])
 }
 
 /// The build of a program.
@@ -25,7 +37,7 @@ pub fn set_commit(commit: Option<&'static str>) {
 pub struct ProgramBuild {
     /// Its version, such as `0.2.0`.
     pub version: String,
-    /// The newest storage format that it can use.
+    /// The newest storage format that it can use. Null if it has not reported one.
     pub format: Option<u16>,
     /// The commit that it was built from, with `-dirty` if files differed from it. Null if the build did not know it.
     pub commit: Option<String>,
@@ -35,11 +47,7 @@ impl ProgramBuild {
     /// The build of this program.
     #[must_use]
     pub fn current() -> Self {
-        Self {
-            version: env!("CARGO_PKG_VERSION").to_owned(),
-            format: Some(FORMAT),
-            commit: COMMIT.get().map(|commit| (*commit).to_owned()),
-        }
+        Self { version: VERSION.to_owned(), format: Some(FORMAT), commit: COMMIT.get().cloned() }
     }
 
     /// The build that another program has reported. Those of version 0.1.0 report only their `version`.
@@ -101,6 +109,13 @@ mod tests {
         assert_eq!(build(11, Some("1a2b3c4d")).to_string(), "0.2.0 (format 11, commit 1a2b3c4d)");
         assert_eq!(build(11, None).to_string(), "0.2.0 (format 11)");
         assert_eq!(ProgramBuild::reported(None, "0.1.0").to_string(), "0.1.0");
+    }
+
+    #[test]
+    fn a_commit_has_eight_digits_however_it_was_given() {
+        assert_eq!(abbreviated("56ee2c205a5857727c595b79648e772659501475"), "56ee2c20");
+        assert_eq!(abbreviated("56ee2c205-dirty"), "56ee2c20-dirty");
+        assert_eq!(abbreviated("v0.2.0"), "v0.2.0");
     }
 
     #[test]

@@ -8,8 +8,9 @@ use ringrift_consensus::Consensus;
 use ringrift_core::machine::Machine;
 use ringrift_node::requests::convert;
 use ringrift_wire::status::{Health, Role};
+use ringrift_wire::version::VERSION;
 
-use crate::{AppState, VERSION};
+use crate::AppState;
 
 /// Where to go from here, for people. A browser gets the overview.
 #[utoipa::path(

@@ -12,11 +12,11 @@ use ringrift_wire::status::{
     HybridStatus, JobStats, LowDisk, RaftSection, RaftStats, RaftStatus, Role, Status, SwimRaft,
     SwimSection, SwimSummary, WorkStats,
 };
-use ringrift_wire::version::ProgramBuild;
+use ringrift_wire::version::{ProgramBuild, VERSION};
 
 use super::{modes, swim};
+use crate::AppState;
 use crate::middleware::forward;
-use crate::{AppState, VERSION};
 
 /// The part of `/status` about consensus, from this replica or, on a client, from a voter.
 struct ConsensusSummary {

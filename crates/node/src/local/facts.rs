@@ -20,7 +20,7 @@ use ringrift_net::gossip::{Link, State};
 use ringrift_net::peers::Peers;
 use ringrift_system::disk;
 use ringrift_wire::status::{NodeFacts, Role};
-use ringrift_wire::version::ProgramBuild;
+use ringrift_wire::version::{ProgramBuild, VERSION};
 use tokio::sync::{OnceCell, watch};
 
 use super::gpus::Cards;
@@ -180,7 +180,7 @@ impl SharedFacts {
         NodeFacts {
             measured_at: convert::unix_seconds(self.requests.clock.wall()),
             age_seconds: 0.0,
-            version: env!("CARGO_PKG_VERSION").to_owned(),
+            version: VERSION.to_owned(),
             build: Some(ProgramBuild::current()),
             settings_hash: self.settings_hash.clone(),
             wish: convert::mode::wish(self.requests.wish),
