@@ -1,6 +1,6 @@
-//! Requests to the queue, whichever door they came by.
+//! Requests to the queue, whichever interface they came by.
 //!
-//! `http` and `stream` translate what callers say into the core's words, ask [`Requests`], and translate
+//! The HTTP routes and the binary stream of `ringrift-api` translate what callers say into the core's words, ask [`Requests`], and translate
 //! the reply. What both need is here: one way to commit commands, one way to look at the machine, claims
 //! that wait for work, requests that wait for locks, and places for all who wait.
 

@@ -40,7 +40,7 @@ pub fn run(
         let duties = async {
             tokio::join!(
                 go_on(&consensus),
-                lost_nodes::expire_missing(&consensus, &gossip),
+                lost_nodes::expire_claims(&consensus, &gossip),
                 runners::forget_gone(&consensus, |node| relay.has_stream(node)),
                 voters::keep_voters(&consensus, &gossip),
                 health::watch(&consensus, &gossip),

@@ -111,7 +111,7 @@ impl Departures {
 
 /// Ends the claims of nodes that are gone, while this agent leads. Returns when consensus or gossip
 /// has stopped.
-pub(super) async fn expire_missing(consensus: &Consensus, gossip: &Gossip) {
+pub(super) async fn expire_claims(consensus: &Consensus, gossip: &Gossip) {
     let mut changes = gossip.changes();
     while leads(consensus).await {
         let mut departures = Departures::default();

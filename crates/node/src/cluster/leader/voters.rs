@@ -53,7 +53,7 @@ fn leader_view(
         // Suspicion is not enough: it may still be refuted. A member that runs as a client has no log.
         known.is_some_and(|member| member.state != State::Failed && member.raft_address.is_some())
     };
-    let look = |progress: &MemberProgress| MemberSample {
+    let sample = |progress: &MemberProgress| MemberSample {
         raft_id: progress.raft_id,
         node_id: progress.member.node_id.clone(),
         zone: progress.member.zone.clone(),
@@ -63,7 +63,7 @@ fn leader_view(
         silent_for: progress.silent_for.map(Span::from),
         behind: progress.behind,
     };
-    let members = watch.look(&policy.rules, now, seen.members.iter().map(look).collect());
+    let members = watch.look(&policy.rules, now, seen.members.iter().map(sample).collect());
     LeaderView {
         leader: seen.leader,
         voters_wanted: policy.wanted.get(),
