@@ -105,7 +105,10 @@ impl Kind for Job {
 
     fn lighten(&mut self) {
         let template = &mut self.spec.0.template;
-        (template.command, template.env, template.each, template.each_blobs) = Default::default();
+        template.command = Default::default();
+        template.env = Default::default();
+        template.each = Default::default();
+        template.each_blobs = Default::default();
     }
 
     fn grace_seconds(&self) -> Option<u32> {
@@ -205,11 +208,14 @@ impl Kind for Training {
 
     fn lighten(&mut self) {
         let initial = &mut self.spec.0.initial;
-        (initial.command, initial.env, initial.games) = Default::default();
+        initial.command = Default::default();
+        initial.env = Default::default();
+        initial.games = Default::default();
         (self.spec.0.gate, self.spec.0.rating, self.spec.0.settings, self.spec.0.exact_settings) =
             Default::default();
         for program in [&mut self.spec.0.play, &mut self.spec.0.train.program] {
-            (program.command, program.env) = Default::default();
+            program.command = Default::default();
+            program.env = Default::default();
         }
     }
 
@@ -282,5 +288,7 @@ fn take_sourced(env: &mut Vec<EnvVar>) -> Vec<EnvVar> {
 }
 
 fn lighten(contestant: &mut Contestant) {
-    (contestant.command, contestant.options, contestant.ordered_options) = Default::default();
+    contestant.command = Default::default();
+    contestant.options = Default::default();
+    contestant.ordered_options = Default::default();
 }

@@ -93,7 +93,8 @@ impl Referee {
                 "a majority of the voters replies on the http port only; falling back to bully election"
             );
             consensus.call_by(Protocol::Bully);
-            (self.raft_fails, self.raft_works) = Default::default();
+            self.raft_fails = Default::default();
+            self.raft_works = Default::default();
         }
     }
 

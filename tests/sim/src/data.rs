@@ -67,19 +67,17 @@ pub(crate) struct Fleet {
 
 impl Fleet {
     pub(crate) fn new(seed: u64, flaw: Option<Flaw>) -> Self {
-        let (machine, now, operations, hosts, store, promises, was_alive, troubled_at) =
-            Default::default();
         Self {
             chance: Chance::new(seed),
             flaw,
-            machine,
-            now,
-            operations,
-            hosts,
-            store,
-            promises,
-            was_alive,
-            troubled_at,
+            machine: Machine::default(),
+            now: Moment::default(),
+            operations: 0,
+            hosts: BTreeMap::new(),
+            store: Store::default(),
+            promises: Promises::default(),
+            was_alive: BTreeSet::new(),
+            troubled_at: Moment::default(),
         }
     }
 

@@ -48,7 +48,8 @@ impl GameFile {
         if let Err(error) = self.file.write_all(text.as_bytes()) {
             // A full disk must not leave half a game.
             let _is_no_regular_file = self.file.set_len(length);
-            (self.known, self.present) = Default::default();
+            self.known = Default::default();
+            self.present = Default::default();
             return Err(error);
         }
         self.known = length + text.len() as u64;

@@ -80,7 +80,11 @@ impl Fleet {
         let store = &mut self.store;
         match self.chance.below(10) {
             _ if store.link == Link::NoStore => {}
-            0 => (store.blobs, store.backups, store.others) = Default::default(),
+            0 => {
+                store.blobs.clear();
+                store.backups.clear();
+                store.others.clear();
+            }
             1 => {
                 let rehearse = |it: &Backup| {
                     history(format!("drill-{}", self.now.0), origin(&it.history), self.now)
