@@ -5,7 +5,7 @@
 /// A version that adds a command, or a field to what is in an entry, raises this number. Its agents write the new
 /// format only when the state machine has reached it: until then, agents of the version before can
 /// be members too.
-pub const FORMAT: u16 = 11;
+pub const FORMAT: u16 = 12;
 
 /// The first format in which Jobs keep how each task ended, failed tasks can be retried, tasks run in folders, a
 /// lost node costs a task no attempt, a claim can name its item, nodes name their GPUs, nodes can be drained or go away
@@ -41,6 +41,9 @@ pub const FORMAT_10: u16 = 10;
 
 /// The first format in which tasks keep several checkpoints and wait for absent holders, and the log records data at risk.
 pub const FORMAT_11: u16 = 11;
+
+/// The first format in which the log records damaged copies of blobs.
+pub const FORMAT_12: u16 = 12;
 
 /// Older agents refuse an engine with more options.
 pub(crate) const OPTIONS_OF_FORMAT_9_MAX: usize = 64;

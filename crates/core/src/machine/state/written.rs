@@ -33,7 +33,7 @@ use crate::run::tasks::{TaskEnd, Tasks};
 use crate::training::Training;
 
 /// Parts of a snapshot in each format, from format 1.
-const PARTS: [usize; FORMAT as usize] = [1, 5, 6, 7, 7, 10, 11, 12, 12, 15, PARTS_MAX];
+const PARTS: [usize; FORMAT as usize] = [1, 5, 6, 7, 7, 10, 11, 12, 12, 15, 16, PARTS_MAX];
 const PARTS_MAX: usize = 16;
 
 /// A record that is written by the names of its fields, so that it can get more.
