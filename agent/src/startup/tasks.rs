@@ -218,7 +218,7 @@ pub(super) async fn keep(
             app.port.notifier.run(&app.requests),
             leader::unrunnable::settle_runs(&app.requests),
             app.port.data.keep_disk_and_catalog_equal(),
-            app.port.data.follow_safe_copies(),
+            app.port.data.follow_other_copies(),
             leader::stay_reachable(replica, &app.port.peers),
             leader::keep_data_and_loops(replica, &app.port.data, &app.port.archiver)
         )

@@ -7,9 +7,9 @@ mod blocks;
 mod feeders;
 mod fetch;
 mod handover;
+mod last_seen;
 mod place;
 mod remote;
-mod safe_copies;
 mod store;
 mod transfer;
 mod trees;
@@ -30,7 +30,8 @@ use place::Placing;
 pub use remote::RemoteData;
 use ring::digest::{Context, SHA256};
 use ringrift_client::{Client, ClientError};
-use ringrift_cluster::safe_copies::SafeCopies;
+use ringrift_cluster::blobs::handover::Handover;
+use ringrift_cluster::blobs::last_seen::LastSeen;
 use ringrift_consensus::Consensus;
 use ringrift_core::data::BlobId;
 use ringrift_core::id::NodeId;
@@ -146,7 +147,8 @@ struct DataState {
     sync_turns: BlobLocks,
     locks: BlobLocks,
     is_leaving: AtomicBool,
-    safe_copies: Option<Mutex<SafeCopies>>,
+    handover: Mutex<Handover>,
+    last_seen: Option<Mutex<LastSeen>>,
     placing: Placing,
     uploads: StoreUploads,
     downloads: transfer::Downloads,
@@ -222,7 +224,8 @@ impl Data {
             sync_turns: BlobLocks::default(),
             locks: BlobLocks::default(),
             is_leaving: AtomicBool::new(false),
-            safe_copies: if settings.is_temporary { Some(Mutex::default()) } else { None },
+            handover: Mutex::default(),
+            last_seen: if settings.is_temporary { Some(Mutex::default()) } else { None },
             placing: Placing::new(settings),
             uploads: StoreUploads::new(),
             downloads: transfer::Downloads::default(),
@@ -382,7 +385,9 @@ impl Data {
 
     /// Tells the catalog which of these blobs are here, and which are not.
     async fn report(&self, blobs: Vec<BlobId>) -> Result<(), DataError> {
-        self.safe_copies(|it| it.reset(&blobs));
+        if let Some(mut last_seen) = self.last_seen() {
+            last_seen.reset(&blobs);
+        }
         let report = self.on_disk(|store| {
             let mut report = DataReport::default();
             for id in blobs {
@@ -465,7 +470,9 @@ impl Data {
         let connections = self.connections();
         let now = connections.clock.wall();
         let here = self.on_disk(move |store| Ok(store.sweep(now))).await?;
-        self.safe_copies(|it| it.set_blobs(&here));
+        if let Some(mut last_seen) = self.last_seen() {
+            last_seen.set_blobs(&here);
+        }
         if here.is_empty() && was_empty {
             return Ok(0);
         }

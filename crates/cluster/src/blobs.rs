@@ -2,6 +2,8 @@
 
 pub mod absence;
 pub mod archiving;
+pub mod handover;
+pub mod last_seen;
 pub mod placement;
 pub mod risk;
 

@@ -3,7 +3,7 @@
 //! - [`membership`]: which nodes are in the cluster, and which of them have failed.
 //! - [`voters`]: which members of the replicated log vote.
 //! - [`autoscale`]: when machines are started and stopped.
-//! - [`blobs`]: where blobs are copied and uploaded, and when they are at risk.
+//! - [`blobs`]: where blobs are copied and uploaded, when they are at risk, and whether their node may leave.
 //! - [`bully`]: which voter stands first in an election by priority.
 //! - [`breaker`]: which agents are not worth a call now.
 //! - [`clocks`]: whether an agent's wall clock is wrong.
@@ -29,5 +29,4 @@ pub mod idle;
 pub mod membership;
 pub mod notifying;
 pub mod room;
-pub mod safe_copies;
 pub mod voters;

@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize};
 use self::retention::Retention;
 pub use self::retention::UploadUsage;
 use self::safety::Safety;
-pub use self::safety::{Alarm, Risk};
+pub use self::safety::{Alarm, Risk, is_safe};
 pub use self::stored::StoreRecord;
 use crate::id::{NodeId, QueueName};
 use crate::limits;

@@ -39,6 +39,7 @@ const MOVED: &[(&str, &str)] = &[
     ("node::cluster::leader::missing", "node::cluster::leader::lost_nodes"),
     ("node::cluster::leader::packer", "blobs::leader::packer"),
     ("node::local::data", "blobs::data"),
+    ("node::local::data::safe_copies", "blobs::data::last_seen"),
     ("node::local::gpus", "hardware::gpus"),
     ("node::net", "net"),
     ("node::requests::relay", "net::relay"),

@@ -141,6 +141,9 @@ pub struct SyncQuery {
     /// The node refuses if it is close to its disk limit.
     #[serde(default)]
     pub spare: bool,
+    /// For agents: a leaving node, from which the agent that is asked fetches the blob without a leader.
+    #[serde(default)]
+    pub from: Option<String>,
 }
 
 /// Reply of `POST /data/{digest}/fetchers/{node_id}`.

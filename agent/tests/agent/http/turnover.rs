@@ -142,3 +142,39 @@ async fn without_a_cluster_only_the_holder_of_an_only_copy_stays() {
     assert_eq!(alone.get("/metrics").await.status, 200);
     alone.stop().await;
 }
+
+/// Three voters and an idle client with a blob. The two voters that die are the only ones that had a copy.
+async fn outlives_majority(has_survivor_room: bool) -> (Running, Running, String) {
+    let first = member("first", "", None, "voter").await;
+    let second = member("second", "", Some(&first), "voter").await;
+    first.post("/raft/lock/keep.rented", &json!({})).await.ok();
+    let flags = "--client --slots 0 --exit-when-idle 10s";
+    let rented = hasty("rented", flags, Some(&first), TempDir::new().unwrap()).await;
+    rented.until_healthy().await;
+    let stored = send(rented.request(Method::POST, "/data?name=model").body("weights")).await.ok();
+    let flags = format!("--node-id survivor --slots 0 --join {}", first.address);
+    let limit = if has_survivor_room { 100 } else { 0 };
+    let survivor =
+        launch_set(&flags, TempDir::new().unwrap(), |config| config.disk_limit = limit).await;
+    until_part(&first, "survivor", Some("voter")).await;
+    let blocks = format!("/data/{}/blocks", stored["digest"].as_str().unwrap());
+    assert_eq!(survivor.get(&blocks).await.status, 404);
+    tokio::join!(first.stop(), second.stop());
+    (rented, survivor, blocks)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn without_a_majority_an_idle_client_exits_once_a_survivor_has_its_blobs() {
+    let (with_room, without_room) = tokio::join!(outlives_majority(true), outlives_majority(false));
+    let (rented, survivor, blocks) = with_room;
+    rented.left().await;
+    assert_eq!(survivor.get(&blocks).await.status, 200);
+    survivor.stop().await;
+
+    let (rented, full_survivor, _blocks) = without_room;
+    // Its twin has left by now, and it has had the same time.
+    tokio::time::sleep(Duration::from_secs(5)).await;
+    assert_eq!(rented.get("/metrics").await.status, 200);
+    rented.stop().await;
+    full_survivor.stop().await;
+}

@@ -318,11 +318,18 @@ pub(crate) async fn content(
 pub(crate) async fn sync(
     State(app): State<AppState>,
     Path(text): Path<String>,
-    UrlQuery(SyncQuery { node_id, spare }): UrlQuery<SyncQuery>,
+    UrlQuery(SyncQuery { node_id, spare, from }): UrlQuery<SyncQuery>,
 ) -> Answer<Synced> {
     let node = node_id
         .map_or_else(|| Ok(app.requests.node_id.clone()), |node| convert::id("node_id", &node))?;
-    let done = app.port.data.sync(digest(&text)?, &node, spare).await?;
+    let id = digest(&text)?;
+    let done = match from {
+        Some(_) if node != app.requests.node_id => {
+            return Err(Failure::invalid("from", "cannot be given with node_id"));
+        }
+        Some(from) => app.port.data.take_over(id, &convert::id("from", &from)?).await?,
+        None => app.port.data.sync(id, &node, spare).await?,
+    };
     Ok(Json(Synced { done, leaving: node == app.requests.node_id && app.port.data.is_leaving() }))
 }
 

@@ -243,9 +243,7 @@ impl Data {
         Box::pin(async move {
             let connections = self.connections();
             if *node != connections.node_id {
-                let member = connections.gossip.member(node);
-                let member =
-                    member.ok_or_else(|| DataError::Refused(format!("there is no node {node}")))?;
+                let member = self.member(node)?;
                 let action = if needs_spare_room { "sync?spare=true" } else { "sync" };
                 return Ok(self.ask_to(&member, id, action).await?.done);
             }
@@ -253,14 +251,47 @@ impl Data {
                 let percent = disk::limit_with_headroom(self.0.disk_limit);
                 self.on_disk(move |store| store.check_room(0, percent)).await?;
             }
-            timeout(SYNC_WAIT, self.copy_here(id))
+            timeout(SYNC_WAIT, self.copy_here(id, None))
                 .await
                 .map_or(Ok(false), |copied| copied.map(|()| true))
         })
     }
 
-    /// Fetches a blob. A copy that has begun goes on if the caller leaves.
-    async fn copy_here(&self, id: BlobId) -> Result<(), DataError> {
+    /// Fetches a blob straight from a node that leaves, which needs no leader. Returns whether it is here within some seconds.
+    pub fn take_over<'a>(
+        &'a self,
+        id: BlobId,
+        from: &'a NodeId,
+    ) -> BoxFuture<'a, Result<bool, DataError>> {
+        Box::pin(async move {
+            match timeout(SYNC_WAIT, self.copy_here(id, Some(self.member(from)?))).await {
+                Ok(copied) => copied.map(|()| true),
+                Err(_goes_on) => Ok(false),
+            }
+        })
+    }
+
+    async fn copy_from_leaver(&self, id: BlobId, leaver: Member) -> Result<(), DataError> {
+        let _alone = self.0.locks.take(id).await;
+        if self.0.store.bytes(id).is_none() {
+            self.copy_from(id, vec![leaver], PageCache::Free).await?;
+        }
+        if let Some(mut last_seen) = self.last_seen() {
+            last_seen.reset(&[id]);
+        }
+        // Usually there is no leader, and then the first comparison that one answers reports the copy.
+        if let Ok(place) = Arc::clone(&self.0.reports).try_acquire_owned() {
+            let data = self.clone();
+            tokio::spawn(async move {
+                let _compared_later = data.report(vec![id]).await;
+                drop(place);
+            });
+        }
+        Ok(())
+    }
+
+    /// Fetches a blob from a leaving node, or else by the catalog. A copy that has begun goes on if the caller leaves.
+    async fn copy_here(&self, id: BlobId, leaver: Option<Member>) -> Result<(), DataError> {
         // Callers ask again and again during a long copy. They wait here, so that each blob takes one place at most.
         let turn = self.0.sync_turns.take(id).await;
         let place = Arc::clone(&self.0.syncs).try_acquire_owned();
@@ -270,6 +301,9 @@ impl Data {
         let data = self.clone();
         let copy = tokio::spawn(async move {
             let _held = (turn, place);
+            if let Some(leaver) = leaver {
+                return data.copy_from_leaver(id, leaver).await;
+            }
             // The catalog may not know a copy that was here before.
             let should_report =
                 data.0.store.bytes(id).is_some() || data.copy_to_disk(id, PageCache::Free).await?;

@@ -1,15 +1,23 @@
-//! Hands the blobs of a leaving node to nodes that stay, or else to the object store.
+//! Carries out the [handover](ringrift_cluster::blobs::handover) of a leaving node's blobs.
 //!
 //! Two holders that leave together must not rely on each other. So a node marks itself as leaving before it
 //! lists its disk, and a copy counts only if its node was unmarked after storing it.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
+use std::sync::{MutexGuard, PoisonError};
 
 use futures::StreamExt as _;
+use futures::future::BoxFuture;
+use ringrift_cluster::blobs::handover::{
+    Confirmation, Handover, Keeper, LivingNode, Quorum, Surroundings,
+};
+use ringrift_cluster::blobs::last_seen::LastSeen;
 use ringrift_core::data::BlobId;
+use ringrift_core::id::NodeId;
 use ringrift_net::gossip::{Member, State};
 use ringrift_wire::data::Synced;
+use tokio::time::timeout;
 
 use super::{Data, DataError, SYNC_ROUNDS_MAX, patience_for};
 
@@ -24,81 +32,182 @@ impl Data {
 
     pub fn cancel_handover(&self) {
         self.0.is_leaving.store(false, Ordering::SeqCst);
+        *self.handover() = Handover::default();
     }
 
-    pub(super) async fn blobs_to_hand_over(
-        &self,
-        done: &BTreeSet<BlobId>,
-    ) -> Result<BTreeSet<BlobId>, DataError> {
+    fn handover(&self) -> MutexGuard<'_, Handover> {
+        self.0.handover.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The cluster with these voters, as gossip shows it now.
+    pub fn surroundings(&self, voters: &BTreeSet<NodeId>) -> Surroundings {
+        let mut around = Surroundings::default();
+        // It reaches only that agent, which forwards its requests.
+        if let Some(upstream) = self.upstream() {
+            around.alive.insert(upstream.node_id, LivingNode { generation: 0, is_replica: true });
+            return around;
+        }
+        around.voters.clone_from(voters);
+        for member in self.connections().gossip.members() {
+            if member.node_id == *self.node_id() {
+                continue;
+            }
+            let is_replica = member.raft_address.is_some();
+            match member.state {
+                State::Alive => {
+                    around.alive.insert(
+                        member.node_id,
+                        LivingNode { generation: member.generation, is_replica },
+                    );
+                }
+                State::Suspected => around.suspects_replica |= is_replica,
+                State::Failed => {}
+            }
+        }
+        around
+    }
+
+    /// Makes one pass over the blobs of this node, which `is_last` if the exit follows. One failure does not hold up the rest.
+    ///
+    /// # Errors
+    /// If the node may not leave.
+    pub fn hand_over<'a>(
+        &'a self,
+        voters: &'a BTreeSet<NodeId>,
+        is_last: bool,
+    ) -> BoxFuture<'a, Result<(), DataError>> {
+        Box::pin(self.make_pass(voters, is_last))
+    }
+
+    async fn make_pass(&self, voters: &BTreeSet<NodeId>, is_last: bool) -> Result<(), DataError> {
         self.0.is_leaving.store(true, Ordering::SeqCst);
         let now = self.connections().clock.wall();
-        let here = self.on_disk(move |store| Ok(store.sweep(now))).await?;
-        Ok(&here - done)
-    }
+        let on_disk = self.on_disk(move |store| Ok(store.sweep(now))).await?;
+        let around = &self.surroundings(voters);
+        self.handover().begin_pass(around, is_last, self.now());
+        let Err(open) = self.may_leave(&on_disk, around) else { return Ok(()) };
 
-    /// Hands over the blobs that are not in `done`, and adds them to it. One failure does not hold up the rest.
-    pub async fn hand_over(&self, done: &mut BTreeSet<BlobId>) -> Result<(), DataError> {
-        let here = self.blobs_to_hand_over(done).await?;
-        let mut results = futures::stream::iter(here)
-            .map(|id| async move { self.hand_over_one(id).await.map(|()| id) })
-            .buffer_unordered(HANDOVERS_MAX);
-        let mut outcome = Ok(());
-        while let Some(result) = results.next().await {
-            match result {
-                Ok(id) => done.extend([id]),
-                Err(error) => outcome = Err(error),
+        let mut problem = "the cluster is gone".to_owned();
+        if around.quorum() != Quorum::Gone {
+            problem = "a node that took them is gone".to_owned();
+            let mut outcomes = futures::stream::iter(open)
+                .map(|id| async move { (id, self.find_keeper(id, around).await) })
+                .buffer_unordered(HANDOVERS_MAX);
+            while let Some((id, outcome)) = outcomes.next().await {
+                match outcome {
+                    Ok(confirmation) => self.handover().confirm(id, confirmation, self.now()),
+                    Err(error) => problem = error.to_string(),
+                }
             }
         }
-        outcome
+        // The pass may have taken long.
+        self.may_leave(&on_disk, &self.surroundings(voters)).map_err(|endangered| {
+            let count = endangered.len();
+            let example = endangered.first().map(ToString::to_string).unwrap_or_default();
+            DataError::Unavailable(format!(
+                "this node may hold the only copy of {count} blobs, such as {example}: {problem}"
+            ))
+        })
     }
 
-    async fn hand_over_one(&self, id: BlobId) -> Result<(), DataError> {
-        if self.record_of(id).await.is_ok_and(|blob| blob.stored) {
-            return Ok(());
+    fn may_leave(
+        &self,
+        on_disk: &BTreeSet<BlobId>,
+        around: &Surroundings,
+    ) -> Result<(), Vec<BlobId>> {
+        let handover = self.handover();
+        match self.last_seen() {
+            Some(last_seen) => handover.may_leave(on_disk, around, &last_seen),
+            None => handover.may_leave(on_disk, around, &LastSeen::default()),
         }
-        let holders = match self.holders(id).await {
-            Ok((holders, _has_room)) => holders,
-            Err(DataError::Unknown(_)) => return Ok(()),
-            // Others find the only copy through the catalog.
-            Err(DataError::Lost(_)) => {
+    }
+
+    async fn find_keeper(
+        &self,
+        id: BlobId,
+        around: &Surroundings,
+    ) -> Result<Confirmation, DataError> {
+        let mut holders = BTreeSet::new();
+        let mut is_stored = false;
+        if around.quorum() == Quorum::Majority {
+            let record = match self.record_of(id).await {
+                Err(DataError::Unknown(_)) => return Ok(Confirmation::Forgotten),
+                record => record?,
+            };
+            holders = record.holders.iter().flat_map(|name| name.parse()).collect();
+            is_stored = record.stored;
+            // Others find this copy through the catalog.
+            if !holders.contains(self.node_id()) {
                 self.report(vec![id]).await?;
-                Vec::new()
-            }
-            Err(error) => return Err(error),
-        };
-        let mut others = self.connections().gossip.members();
-        others.retain(|member| member.state == State::Alive && member.node_id != *self.node_id());
-        // Holders need no transfer, and replicas tend to stay longest.
-        others.sort_by_cached_key(|member| {
-            let lacks_blob = holders.iter().all(|holder| holder.node_id != member.node_id);
-            let is_client = member.raft_address.is_none();
-            (lacks_blob, is_client, getrandom::u32().ok())
-        });
-        others.extend(self.upstream());
-        let mut problem = "no other node stays".to_owned();
-        for other in &others {
-            match self.is_kept_by(id, other).await {
-                Ok(true) => return Ok(()),
-                Ok(false) => {}
-                Err(error) => problem = error.to_string(),
             }
         }
-        let patience = patience_for(self.0.store.bytes(id).unwrap_or(0));
-        match tokio::time::timeout(patience, self.bring_to_store(id)).await {
-            Ok(Ok(())) => Ok(()),
-            Ok(Err(_)) | Err(_) => {
-                Err(DataError::Unavailable(format!("cannot hand over {id}: {problem}")))
+        let mut problems = Vec::new();
+        for keeper in around.keepers(id, &holders, is_stored) {
+            match self.ask_to_keep(&keeper, id, around).await {
+                Ok(confirmation) => return Ok(confirmation),
+                Err(error) => problems.push(error.to_string()),
             }
         }
+        // The first place is the likeliest, and the last is usually the store.
+        if problems.len() > 2 {
+            problems.drain(1..problems.len() - 1);
+        }
+        if problems.is_empty() {
+            problems.push("no replica is known to be alive".to_owned());
+        }
+        Err(DataError::Unavailable(problems.join("; ")))
     }
 
-    async fn is_kept_by(&self, id: BlobId, other: &Member) -> Result<bool, DataError> {
+    async fn ask_to_keep(
+        &self,
+        keeper: &Keeper,
+        id: BlobId,
+        around: &Surroundings,
+    ) -> Result<Confirmation, DataError> {
+        let storing = match keeper {
+            Keeper::Node(node) => return self.ask_node_to_keep(node, id, around).await,
+            Keeper::Store => self.bring_to_store(id),
+            Keeper::StoreThrough(node) => {
+                let survivor = self.member(node)?;
+                Box::pin(async move { self.ask_until_done(&survivor, id, "store").await })
+            }
+        };
+        let patience = patience_for(self.0.store.bytes(id).unwrap_or(0));
+        let late = |_elapsed| {
+            DataError::Unavailable(format!("the store has not confirmed it within {patience:?}"))
+        };
+        timeout(patience, storing).await.map_err(late)??;
+        Ok(Confirmation::Stored)
+    }
+
+    async fn ask_node_to_keep(
+        &self,
+        node: &NodeId,
+        id: BlobId,
+        around: &Surroundings,
+    ) -> Result<Confirmation, DataError> {
+        let member = self.member(node)?;
+        let action = match around.quorum() {
+            Quorum::Majority => "sync".to_owned(),
+            Quorum::Minority | Quorum::Gone => format!("sync?from={}", self.node_id()),
+        };
         for _ in 0..SYNC_ROUNDS_MAX {
-            let Synced { done, leaving } = self.ask_to(other, id, "sync").await?;
-            if done || leaving {
-                return Ok(!leaving);
+            let Synced { done, leaving } = self.ask_to(&member, id, &action).await?;
+            if leaving {
+                self.handover().note_leaving(node.clone());
+                return Err(DataError::Unavailable(format!("{node} leaves too")));
+            }
+            if done {
+                let generation = around.alive.get(node).map_or(0, |living| living.generation);
+                return Ok(Confirmation::Node { node: node.clone(), generation });
             }
         }
-        Ok(false)
+        Err(DataError::Unavailable(format!("{node} did not fetch {id} within a day")))
+    }
+
+    pub(super) fn member(&self, node: &NodeId) -> Result<Member, DataError> {
+        let upstream = self.upstream().filter(|upstream| upstream.node_id == *node);
+        let member = upstream.or_else(|| self.connections().gossip.member(node));
+        member.ok_or_else(|| DataError::Refused(format!("there is no node {node}")))
     }
 }

@@ -63,8 +63,8 @@ impl Data {
     async fn upload_in_turn(&self, id: BlobId) -> Result<(), DataError> {
         let refused = |cause| DataError::Refused(format!("{} {cause}", self.node_id()));
         let bucket = self.0.bucket.clone().ok_or_else(|| refused("has no --store"))?;
-        let status = self.store_status().await?;
-        if status.location.as_deref() != Some(bucket.location()) {
+        let (location, cluster) = self.store_of_cluster().await?;
+        if location.as_deref() != Some(bucket.location()) {
             return Err(refused("has another --store than the leader"));
         }
         let uploads = &self.0.uploads;
@@ -78,17 +78,34 @@ impl Data {
         let upload = tokio::spawn(async move {
             let _held = held;
             match leader {
-                Some(consensus) => {
-                    data.put_and_record(&consensus, &bucket, &status.cluster_id, id).await
-                }
-                None => data.put_own(&bucket, &status.cluster_id, id).await,
+                Some(consensus) => data.put_and_record(&consensus, &bucket, &cluster, id).await,
+                None => data.put_own(&bucket, &cluster, id).await,
             }
         });
         upload.await.map_err(io::Error::other)?
     }
 
+    /// The location of the cluster's store, and the cluster's id. A replica knows both without a leader.
+    async fn store_of_cluster(&self) -> Result<(Option<String>, String), DataError> {
+        if let Some(replica) = &self.connections().consensus {
+            let (location, cluster) = replica.read(|machine| {
+                (machine.catalog().store().location.clone(), machine.cluster_id().to_owned())
+            });
+            if location.is_some() {
+                return Ok((location, cluster));
+            }
+        }
+        let status = self.store_status().await?;
+        Ok((status.location.clone(), status.cluster_id.clone()))
+    }
+
+    /// A replica also uploads blobs that it lacks, since it may have outlived the leader.
     async fn put_own(&self, bucket: &Bucket, cluster: &str, id: BlobId) -> Result<(), DataError> {
-        let bytes = self.0.store.bytes(id).ok_or(DataError::Unknown(id))?;
+        let recorded_bytes = || {
+            let replica = self.connections().consensus.clone()?;
+            replica.read(|machine| Some(machine.catalog().blobs().get(&id)?.bytes))
+        };
+        let bytes = self.0.store.bytes(id).or_else(recorded_bytes).ok_or(DataError::Unknown(id))?;
         self.put_if_absent(bucket, cluster, id, bytes).await.inspect_err(|error| {
             tracing::warn!(%id, %error, "cannot upload to the store; leaving that to the leader");
             self.0.uploads.paused_until.send_replace(self.now() + FAILURE_PAUSE);
@@ -113,6 +130,10 @@ impl Data {
         // The same content may have been forgotten a moment ago. Any later deletion finds it in the catalog.
         drop(self.lock_deletion().await);
         self.put_if_absent(bucket, cluster, id, bytes).await?;
+        // A leaving node asks for each of its blobs, most of which are recorded.
+        if consensus.read(|machine| machine.catalog().store().blobs.contains(&id)) {
+            return Ok(());
+        }
         let change = DataChange::SetStored { blobs: vec![id], is_stored: true };
         let recorded = consensus.propose(vec![Command::ChangeData(change)]).await;
         recorded.map(drop).map_err(|error| DataError::Unavailable(error.to_string()))

@@ -10,6 +10,12 @@ use serde::{Deserialize, Serialize};
 use super::{BlobId, Catalog};
 use crate::id::NodeId;
 
+/// Whether a blob with these copies is safe.
+#[must_use]
+pub fn is_safe(is_stored: bool, holders: &BTreeSet<NodeId>, lasting: &BTreeSet<NodeId>) -> bool {
+    is_stored || !holders.is_disjoint(lasting)
+}
+
 /// The part of the catalog that snapshots have from format 11 on.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Safety {
@@ -116,8 +122,8 @@ impl Catalog {
     /// Whether the store or one of these nodes has a blob.
     #[must_use]
     pub fn is_safe(&self, id: &BlobId, lasting: &BTreeSet<NodeId>) -> bool {
-        self.store().blobs.contains(id)
-            || self.blobs.get(id).is_some_and(|blob| !blob.holders.is_disjoint(lasting))
+        let Some(blob) = self.blobs.get(id) else { return false };
+        is_safe(self.store().blobs.contains(id), &blob.holders, lasting)
     }
 
     /// The lost ones among a blob and its parts.

@@ -11,10 +11,11 @@ use rand::seq::IteratorRandom as _;
 use ringrift_auth::Authenticator;
 use ringrift_blobs::data::Data;
 use ringrift_client::{Client, ClientError};
+use ringrift_cluster::blobs::handover::Quorum;
 use ringrift_cluster::departure::{Departure, Lifetime, Ties};
 use ringrift_cluster::voters::Tenure;
-use ringrift_core::data::BlobId;
-use ringrift_wire::status::{Join, Joined, Part};
+use ringrift_core::id::NodeId;
+use ringrift_wire::status::{Join, Joined, Part, RaftStatus};
 use ringrift_wire::tenancy::{Drain, Set};
 use ringrift_wire::tenure::{self as wire, TenureReply, TenureReport};
 use tokio::sync::watch;
@@ -178,12 +179,11 @@ impl<'a> TenureWatch<'a> {
     async fn until_free(&self, orders: &watch::Sender<Orders>) {
         let clock = self.requests.clock;
         let mut news = orders.subscribe();
-        let mut handed_over = BTreeSet::new();
+        let mut voters = BTreeSet::new();
         let mut remind_at = None;
         loop {
             let lifetime = self.lifetime(orders);
             if lifetime.tenure() != Tenure::Leaving {
-                handed_over = BTreeSet::new();
                 remind_at = None;
                 self.data.cancel_handover();
                 let _either = timeout(REPORT_INTERVAL, news.changed()).await;
@@ -193,7 +193,10 @@ impl<'a> TenureWatch<'a> {
                 tracing::info!(?lifetime, "preparing to leave the cluster");
                 clock.monotonic() + REMINDER_INTERVAL
             });
-            match self.step(orders, &mut handed_over).await {
+            if let Some(current) = self.voters().await {
+                voters = current;
+            }
+            match self.step(orders, &voters).await {
                 Ok(true) => return,
                 Err(reason) if *remind_at <= clock.monotonic() => {
                     *remind_at = clock.monotonic() + REMINDER_INTERVAL;
@@ -230,27 +233,25 @@ impl<'a> TenureWatch<'a> {
     async fn step(
         &self,
         orders: &watch::Sender<Orders>,
-        handed_over: &mut BTreeSet<BlobId>,
+        voters: &BTreeSet<NodeId>,
     ) -> Result<bool, String> {
-        let ties = self.ties(orders).await?;
+        let ties = self.ties(orders, voters).await?;
         let step = self.lifetime(orders).next_step(ties);
         if ties.votes {
             // The last voter keeps the log, so the blobs belong on its disk too.
-            handed_over.clear();
             self.data.cancel_handover();
         } else if step != Departure::Stay {
-            let deserted = async {
-                while !self.is_deserted() {
+            let quorum = self.data.surroundings(voters).quorum();
+            let quorum_changes = async {
+                while self.data.surroundings(voters).quorum() == quorum {
                     sleep(LEAVING_INTERVAL).await;
                 }
             };
-            // Without a leader, each blob would wait for its own timeout.
-            let outcome = tokio::select! {
-                biased;
-                () = deserted => self.data.require_safe_copies(handed_over).await,
-                outcome = self.data.hand_over(handed_over) => outcome,
-            };
-            outcome.map_err(|error| error.to_string())?;
+            tokio::select! {
+                // Without the leader, each blob would wait for its own timeout.
+                () = quorum_changes => return Ok(false),
+                outcome = self.data.hand_over(voters, step == Departure::Exit) => outcome.map_err(|error| error.to_string())?,
+            }
         }
         match step {
             Departure::Stay | Departure::HandOver => Ok(false),
@@ -259,7 +260,7 @@ impl<'a> TenureWatch<'a> {
             }
             Departure::Drain | Departure::Exit => {
                 // The handover may have taken long.
-                let ties = self.ties(orders).await?;
+                let ties = self.ties(orders, voters).await?;
                 let holds = self.lifetime(orders).next_step(ties) == step;
                 if holds && step == Departure::Drain {
                     let reason = "its agent is about to exit".to_owned();
@@ -272,30 +273,45 @@ impl<'a> TenureWatch<'a> {
         }
     }
 
-    /// Whether no leader can be expected to reply.
-    fn is_deserted(&self) -> bool {
-        let Requests { node_id, clock, upstream, .. } = self.requests;
-        let is_alone = upstream.is_none()
-            && self.requests.replicas_alive().iter().all(|it| it.node_id == *node_id);
-        clock.monotonic() >= self.begun + SEARCH_TIME
-            && (is_alone || self.requests.missing_majority().is_some())
+    /// The voters by the log of any replica, which needs no leader; `None` if none replies.
+    async fn voters(&self) -> Option<BTreeSet<NodeId>> {
+        if let Some(consensus) = &self.requests.consensus {
+            return Some(
+                consensus.status().voters.into_iter().map(|voter| voter.node_id).collect(),
+            );
+        }
+        let status: RaftStatus = in_time(self.client.get("/raft/status")).await.ok()?;
+        Some(status.voters.iter().flat_map(|name| name.parse()).collect())
     }
 
-    async fn ties(&self, orders: &watch::Sender<Orders>) -> Result<Ties, String> {
+    /// Whether no leader can be expected to reply.
+    fn is_deserted(&self, voters: &BTreeSet<NodeId>) -> bool {
+        self.requests.clock.monotonic() >= self.begun + SEARCH_TIME
+            && self.data.surroundings(voters).quorum() != Quorum::Majority
+    }
+
+    async fn ties(
+        &self,
+        orders: &watch::Sender<Orders>,
+        voters: &BTreeSet<NodeId>,
+    ) -> Result<Ties, String> {
         let Requests { node_id, consensus, .. } = self.requests;
         let reply = self.report(orders).await;
-        let voters = consensus.as_ref().map(|it| it.status().voters).unwrap_or_default();
+        // A pass may take long, and a replica may have got a vote meanwhile.
+        let voters_now =
+            consensus.as_ref().map(|replica| replica.status().voters).unwrap_or_default();
         let is_busy = self.idle_since.borrow().is_none();
         match reply {
             Ok(TenureReply { votes, drained, has_work, .. }) => Ok(Ties {
                 votes,
-                is_alone: voters.len() == 1 && self.data.alive().iter().all(|it| it == node_id),
+                is_alone: voters_now.len() == 1
+                    && self.data.alive().iter().all(|node| node == node_id),
                 is_drained: drained,
                 has_work: has_work || is_busy,
             }),
             // A machine whose cluster is gone, or was never found, must not run up a bill.
-            Err(_) if self.is_deserted() => {
-                let votes = voters.iter().any(|it| it.node_id == *node_id);
+            Err(_) if self.is_deserted(voters) => {
+                let votes = voters_now.iter().any(|voter| voter.node_id == *node_id);
                 Ok(Ties { votes, is_alone: false, is_drained: true, has_work: is_busy })
             }
             Err(error) => Err(format!("no reply from the leader: {error}")),

@@ -125,6 +125,24 @@ async fn a_full_leader_streams_to_and_from_the_store_and_holds_up_no_departure()
 }
 
 #[tokio::test]
+async fn a_leaving_node_replaces_objects_that_have_vanished_from_the_store() {
+    let dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
+    let head =
+        StoreNode::start(dir.path(), "head", "", "--slots 0 --disk-limit 1 --store bucket").await;
+    let _worker = head.worker("worker", "").await;
+    head.run("submit --wait --run-id job --count 3 -- cp /proc/sys/kernel/random/uuid ringrift-output:net").await;
+    head.run("cluster backup --store").await;
+    let cluster = fs::read_dir(dir.path().join("bucket")).unwrap().next().unwrap().unwrap().path();
+    for object in fs::read_dir(cluster.join("blobs")).unwrap() {
+        fs::remove_file(object.unwrap().path()).unwrap();
+    }
+    head.run("drain worker --leave --wait").await;
+    let outputs = dir.path().join("outputs");
+    head.run(&format!("outputs job {}", outputs.display())).await;
+    assert!((0..3).all(|task| outputs.join(format!("{task}/net")).exists()));
+}
+
+#[tokio::test]
 async fn a_worker_with_the_store_uploads_there_itself() {
     let dir = tempfile::tempdir().unwrap();
     let head = StoreNode::start(dir.path(), "head", "", "--slots 0 --store bucket").await;
