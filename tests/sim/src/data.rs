@@ -1,8 +1,11 @@
-//! Checkpoints, outputs and backups, while nodes are lost, absent or full, and the store is slow, absent or emptied.
+//! Checkpoints, outputs and backups, while nodes are lost, absent, full or leaving, leaders fail, majorities are lost, and the
+//! store is slow, absent or emptied.
 //!
-//! The machine and all decisions are the agent's own; disks, transfers and the store are sets of digests. The leader never
-//! fails, since the other worlds cover that. The [checks](oracle) look at the disks, not at the catalog.
+//! The machine and all decisions are the agent's own; disks, transfers and the store are sets of digests. The log never loses an
+//! entry, since the other worlds cover that. The [checks](oracle) look at the disks, not at the catalog.
 
+mod leadership;
+mod leaving;
 mod nodes;
 mod oracle;
 mod store;
@@ -48,6 +51,12 @@ pub(crate) enum Flaw {
     NoPins,
     /// The store's clean-up ignores the backups.
     EarlyDeletion,
+    /// Without a majority, a leaving node counts the copies that it last saw, although their holders may be dead.
+    DeadHolders,
+    /// A leaving node takes the catalog's record of the store for the store.
+    TrustedRecord,
+    /// A client does not notice that only a minority of voters lives.
+    UnnoticedMinority,
 }
 
 pub(crate) struct Fleet {
@@ -60,7 +69,11 @@ pub(crate) struct Fleet {
     hosts: BTreeMap<NodeId, Host>,
     store: Store,
     promises: Promises,
+    /// The leader's last look for absent holders: its time, and the nodes that were alive.
+    looked_at: Moment,
     was_alive: BTreeSet<NodeId>,
+    /// While there is no leader: the time at which one is elected.
+    leaderless_until: Option<Moment>,
     /// The last time at which a backup was impossible.
     troubled_at: Moment,
 }
@@ -76,7 +89,9 @@ impl Fleet {
             hosts: BTreeMap::new(),
             store: Store::default(),
             promises: Promises::default(),
+            looked_at: Moment::default(),
             was_alive: BTreeSet::new(),
+            leaderless_until: None,
             troubled_at: Moment::default(),
         }
     }
@@ -86,10 +101,21 @@ impl Fleet {
         let faults_per_mille = self.chance.between(5, 80);
         while self.now < END {
             self.now = self.now.after(TICK);
+            if self.leaderless_until.is_some_and(|until| until <= self.now) {
+                self.elect()?;
+            }
+            if self.leaderless_until.is_some() {
+                self.step_departures()?;
+                continue;
+            }
             if self.now == FAULTS_END {
                 self.heal();
             } else if self.now < FAULTS_END && self.chance.per_mille(faults_per_mille) {
                 self.disturb()?;
+            }
+            self.step_departures()?;
+            if self.leaderless_until.is_some() {
+                continue;
             }
             self.apply(Command::StepJob { run: run.clone(), most: TASKS_AT_ONCE })?;
             for name in Vec::from_iter(self.hosts.keys().cloned()) {
@@ -151,7 +177,7 @@ impl Fleet {
             self.chance.per_mille(if self.hosts[name].is_lasting { 250 } else { 600 })
         });
         let until = self.now.after(Span::seconds(self.chance.between(10, 1_200)));
-        match self.chance.below(12) {
+        match self.chance.below(16) {
             0..=2 => group.iter().try_for_each(|name| self.replace_host(name)),
             3..=5 => group.iter().try_for_each(|name| self.cut_off(name, until)),
             6 => {
@@ -161,6 +187,15 @@ impl Fleet {
                 Ok(())
             }
             7 => group.first().map_or(Ok(()), |name| self.wipe(name)),
+            8 | 9 => {
+                self.begin_departures(&group, until);
+                Ok(())
+            }
+            10 => {
+                self.fail_leader();
+                Ok(())
+            }
+            11 => self.lose_majority(&group, until),
             _ => self.disturb_store(),
         }
     }
@@ -170,6 +205,7 @@ impl Fleet {
         self.troubled_at = self.now;
         for host in self.hosts.values_mut() {
             host.is_full = false;
+            host.departure = None;
             if host.absent_until.is_some() {
                 host.absent_until = Some(self.now);
             }
@@ -190,7 +226,8 @@ impl Fleet {
         for blob in short {
             self.place(&blob, StoreUse::Never)?;
         }
-        if self.now.0.is_multiple_of(Span::from(absence::LOOK_PERIOD).0) {
+        if self.now.since(self.looked_at) >= Span::from(absence::LOOK_PERIOD) {
+            self.looked_at = self.now;
             let seen = &std::mem::replace(&mut self.was_alive, alive.clone()) | &alive;
             self.change(absence::give_up(self.machine.catalog(), &seen, self.machine.format()))?;
             self.change(self.machine.freeze().clean_up(self.now))?;
@@ -220,6 +257,9 @@ mod tests {
             (Flaw::WholeBacklog, "the last backup"),
             (Flaw::NoPins, "which is in reach"),
             (Flaw::EarlyDeletion, "does not restore"),
+            (Flaw::DeadHolders, "leaves with the last copy"),
+            (Flaw::TrustedRecord, "leaves with the last copy"),
+            (Flaw::UnnoticedMinority, "although a survivor has room"),
         ] {
             let mut failures =
                 (0..300).filter_map(|seed| Fleet::new(seed, Some(flaw)).play().err());

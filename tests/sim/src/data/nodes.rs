@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use ringrift_cluster::blobs::last_seen::LastSeen;
 use ringrift_cluster::blobs::placement::{Placer, Shortfall, Sites, StoreUse, Target};
 use ringrift_core::command::{Claim, Command, Reply, WorkResult};
 use ringrift_core::data::{BlobId, DataChange, Differences};
@@ -9,6 +10,7 @@ use ringrift_core::id::{NodeId, Token, WorkId};
 use ringrift_core::queue::artifact::{Artifact, Checkpoint};
 use ringrift_core::time::{Moment, Span};
 
+use super::leaving::Departure;
 use super::store::Link;
 use super::{Checked, Flaw, Fleet, WORK_END};
 
@@ -28,6 +30,10 @@ pub(super) struct Host {
     /// With the index of its task.
     pub(super) attempt: Option<(WorkId, Token, u32)>,
     store_use: StoreUse,
+    /// It grows with each absence.
+    pub(super) generation: u64,
+    pub(super) last_seen: LastSeen,
+    pub(super) departure: Option<Departure>,
 }
 
 impl Host {
@@ -37,7 +43,7 @@ impl Host {
 }
 
 impl Fleet {
-    fn host(&mut self, name: &NodeId) -> &mut Host {
+    pub(super) fn host(&mut self, name: &NodeId) -> &mut Host {
         self.hosts.entry(name.clone()).or_default()
     }
 
@@ -52,7 +58,12 @@ impl Fleet {
     pub(super) fn cut_off(&mut self, name: &NodeId, until: Moment) -> Checked {
         let host = self.host(name);
         host.absent_until = Some(until);
-        host.attempt = None;
+        host.generation += 1;
+        self.end_attempt(name)
+    }
+
+    pub(super) fn end_attempt(&mut self, name: &NodeId) -> Checked {
+        self.host(name).attempt = None;
         self.apply(Command::ExpireNode { node: name.clone() }).map(drop)
     }
 
@@ -75,7 +86,7 @@ impl Fleet {
         // A node that returns may claim before it has reported its blobs.
         match attempt {
             Some((work_id, token, index)) => self.work(name, work_id, token, index)?,
-            None if is_lasting || is_full => {}
+            None if is_lasting || is_full || self.hosts[name].departure.is_some() => {}
             None => self.claim(name)?,
         }
         if self.host(name).absent_until.take().is_some()
@@ -86,6 +97,9 @@ impl Fleet {
             self.host(name).disk.retain(|id| unknown.binary_search(id).is_err());
             unlisted.into_iter().try_for_each(|id| self.hold(name, id))?;
             self.change([DataChange::Lose { node: name.clone(), blobs: missing }])?;
+        }
+        if !is_lasting {
+            self.ask_for_copies(name);
         }
         Ok(())
     }
@@ -154,8 +168,10 @@ impl Fleet {
         Ok(())
     }
 
-    fn hold(&mut self, name: &NodeId, id: BlobId) -> Checked {
-        self.host(name).disk.insert(id);
+    pub(super) fn hold(&mut self, name: &NodeId, id: BlobId) -> Checked {
+        let host = self.host(name);
+        host.disk.insert(id);
+        host.last_seen.reset(&[id]);
         self.change([DataChange::Hold { node: name.clone(), blobs: vec![(id, 1)] }])
     }
 

@@ -2,10 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use ringrift_cluster::blobs::handover::CONFIRMATION_TTL;
 use ringrift_core::data::BlobId;
+use ringrift_core::id::NodeId;
 use ringrift_core::limits::{CHECKPOINT_WAIT, CHECKPOINTS_KEPT};
-use ringrift_core::time::Moment;
+use ringrift_core::time::{Moment, Span};
 
+use super::leaving::Departure;
 use super::nodes::Host;
 use super::store::Link;
 use super::{Checked, Fleet, TASKS_AT_ONCE};
@@ -113,6 +116,47 @@ impl Fleet {
         {
             return Err(format!(
                 "{id} is not safe, although the store is fast or a lasting node has room"
+            ));
+        }
+        Ok(())
+    }
+
+    /// While any voter lives, no needed blob goes with a node that leaves in order.
+    pub(super) fn check_exit(&self, name: &NodeId, departure: &Departure) -> Checked {
+        if !self.voters().iter().any(|voter| self.hosts[voter].is_present()) {
+            return Ok(());
+        }
+        // A store can lose its objects right after it has confirmed them.
+        let is_unforeseeable = self.store.emptied_at.is_some_and(|emptied_at| {
+            emptied_at >= departure.begun
+                && self.now.since(emptied_at) < Span::from(CONFIRMATION_TTL)
+        });
+        if is_unforeseeable {
+            return Ok(());
+        }
+        for id in self.needed() {
+            let holders = self.hosts_where(|host| host.is_present() && host.disk.contains(&id));
+            if !self.store.has(id) && holders.iter().eq([name]) {
+                return Err(format!(
+                    "at {} s, {name} leaves with the last copy of {id}",
+                    self.now.0 / 1_000
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    /// A rental does not run up a bill while a survivor could take its blobs.
+    pub(super) fn check_stay(&self, name: &NodeId) -> Checked {
+        let voters = self.voters();
+        let living = Vec::from_iter(
+            voters.iter().map(|voter| &self.hosts[voter]).filter(|host| host.is_present()),
+        );
+        let is_election = self.leaderless_until.is_some() && living.len() * 2 > voters.len();
+        if !is_election && living.iter().any(|voter| !voter.is_full) {
+            return Err(format!(
+                "at {} s, {name} stays, although a survivor has room",
+                self.now.0 / 1_000
             ));
         }
         Ok(())

@@ -38,6 +38,7 @@ pub(super) struct Store {
     /// The origin of the living cluster.
     origin: Lineage,
     underway: Option<(Round, Option<Backup>)>,
+    pub(super) emptied_at: Option<Moment>,
 }
 
 /// The ancestors of a cluster, and the time of its fork.
@@ -57,6 +58,14 @@ struct Backup {
 impl Store {
     pub(super) fn has(&self, id: BlobId) -> bool {
         self.blobs.contains_key(&id)
+    }
+
+    pub(super) fn put(&mut self, id: BlobId) {
+        self.blobs.insert(id, 1);
+    }
+
+    pub(super) fn abandon_round(&mut self) {
+        self.underway = None;
     }
 }
 
@@ -84,6 +93,7 @@ impl Fleet {
                 store.blobs.clear();
                 store.backups.clear();
                 store.others.clear();
+                store.emptied_at = Some(self.now);
             }
             1 => {
                 let rehearse = |it: &Backup| {
@@ -101,7 +111,7 @@ impl Fleet {
     }
 
     pub(super) fn upload(&mut self, id: BlobId) -> Checked {
-        self.store.blobs.insert(id, 1);
+        self.store.put(id);
         self.change([DataChange::SetStored { blobs: vec![id], is_stored: true }])
     }
 

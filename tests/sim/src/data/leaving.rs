@@ -1,0 +1,171 @@
+//! Workers that leave in order, by the agent's own rules.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use ringrift_cluster::blobs::handover::{
+    Confirmation, Handover, Keeper, LivingNode, Quorum, Surroundings,
+};
+use ringrift_cluster::blobs::last_seen::Sighting;
+use ringrift_core::data::BlobId;
+use ringrift_core::id::NodeId;
+use ringrift_core::time::Moment;
+
+use super::nodes::Host;
+use super::store::Link;
+use super::{Checked, Flaw, Fleet};
+
+#[derive(Debug)]
+pub(super) struct Departure {
+    pub(super) begun: Moment,
+    /// Its task goes on until then.
+    exit_at: Moment,
+    handover: Handover,
+}
+
+impl Fleet {
+    pub(super) fn begin_departures(&mut self, group: &BTreeSet<NodeId>, latest: Moment) {
+        for name in group.difference(&self.voters()) {
+            let exit_at = if self.chance.per_mille(500) { self.now } else { latest };
+            let begun = self.now;
+            self.host(name).departure =
+                Some(Departure { begun, exit_at, handover: Handover::default() });
+        }
+    }
+
+    /// A worker asks the leader about its blobs, as long as it has not seen them safe.
+    pub(super) fn ask_for_copies(&mut self, name: &NodeId) {
+        let now = Duration::from_millis(self.now.0);
+        let lasting = self.hosts_where(|host| host.is_lasting);
+        let catalog = self.machine.catalog().clone();
+        let Host { disk, last_seen, .. } = self.host(name);
+        last_seen.lasting = lasting;
+        last_seen.set_blobs(disk);
+        for id in Vec::from_iter(last_seen.due(now)) {
+            let reply = match catalog.blobs().get(&id) {
+                Some(blob) => Sighting::Copies {
+                    is_stored: catalog.store().blobs.contains(&id),
+                    holders: blob.holders.clone(),
+                },
+                None => Sighting::Forgotten,
+            };
+            last_seen.learn(id, reply, now);
+        }
+    }
+
+    pub(super) fn step_departures(&mut self) -> Checked {
+        for name in self.hosts_where(|host| host.is_present() && host.departure.is_some()) {
+            let Some(mut departure) = self.host(&name).departure.take() else { continue };
+            let is_due = departure.exit_at <= self.now;
+            let is_free = self.hand_over(&name, &mut departure.handover, is_due)?;
+            if is_due && is_free {
+                self.check_exit(&name, &departure)?;
+                self.replace_host(&name)?;
+                continue;
+            }
+            self.host(&name).departure = Some(departure);
+            if is_due {
+                self.check_stay(&name)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn surroundings(&self, name: &NodeId) -> Surroundings {
+        let voters = self.voters();
+        let mut around = Surroundings::default();
+        for (other, host) in &self.hosts {
+            if other != name && host.is_present() {
+                let living =
+                    LivingNode { generation: host.generation, is_replica: voters.contains(other) };
+                around.alive.insert(other.clone(), living);
+            }
+        }
+        if self.flaw != Some(Flaw::UnnoticedMinority) {
+            around.voters = voters;
+        }
+        if self.flaw == Some(Flaw::DeadHolders) && around.quorum() == Quorum::Minority {
+            around.alive.clear();
+        }
+        around
+    }
+
+    /// One pass. Returns whether the node may leave.
+    fn hand_over(
+        &mut self,
+        name: &NodeId,
+        handover: &mut Handover,
+        is_last: bool,
+    ) -> Checked<bool> {
+        let now = Duration::from_millis(self.now.0);
+        let around = self.surroundings(name);
+        // An agent waits for the leader that it expects.
+        if around.quorum() == Quorum::Majority && self.leaderless_until.is_some() {
+            return Ok(false);
+        }
+        handover.begin_pass(&around, is_last, now);
+        let host = &self.hosts[name];
+        let open = handover.may_leave(&host.disk, &around, &host.last_seen).err();
+        for id in open.unwrap_or_default() {
+            if let Some(confirmation) = self.find_keeper(name, id, &around)? {
+                handover.confirm(id, confirmation, now);
+            }
+        }
+        let host = &self.hosts[name];
+        Ok(handover.may_leave(&host.disk, &around, &host.last_seen).is_ok())
+    }
+
+    fn find_keeper(
+        &mut self,
+        name: &NodeId,
+        id: BlobId,
+        around: &Surroundings,
+    ) -> Checked<Option<Confirmation>> {
+        let has_leader = around.quorum() == Quorum::Majority;
+        let mut holders = BTreeSet::new();
+        let mut is_stored = false;
+        if has_leader {
+            let catalog = self.machine.catalog();
+            let Some(blob) = catalog.blobs().get(&id) else {
+                return Ok(Some(Confirmation::Forgotten));
+            };
+            holders.clone_from(&blob.holders);
+            is_stored = catalog.store().blobs.contains(&id);
+            if is_stored && self.flaw == Some(Flaw::TrustedRecord) {
+                return Ok(Some(Confirmation::Stored));
+            }
+            if !holders.contains(name) {
+                self.hold(name, id)?;
+            }
+        }
+        for keeper in around.keepers(id, &holders, is_stored) {
+            match keeper {
+                Keeper::Node(node) => {
+                    let host = &self.hosts[&node];
+                    let generation = host.generation;
+                    if host.departure.is_some() || (host.is_full && !host.disk.contains(&id)) {
+                        continue;
+                    }
+                    if has_leader {
+                        self.hold(&node, id)?;
+                    } else {
+                        self.host(&node).disk.insert(id);
+                    }
+                    return Ok(Some(Confirmation::Node { node, generation }));
+                }
+                Keeper::Store | Keeper::StoreThrough(_) => {
+                    if matches!(self.store.link, Link::NoStore | Link::Absent) {
+                        continue;
+                    }
+                    if has_leader {
+                        self.upload(id)?;
+                    } else {
+                        self.store.put(id);
+                    }
+                    return Ok(Some(Confirmation::Stored));
+                }
+            }
+        }
+        Ok(None)
+    }
+}
