@@ -1,5 +1,7 @@
 //! `ringrift submit`.
 
+mod again;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher as _, RandomState};
 use std::path::Path;
@@ -19,7 +21,7 @@ use ringrift_wire::run::{
 };
 use ringrift_wire::work::{Pending, PendingReason, Resources};
 
-use super::{apply, drain, forget, wait};
+use super::{apply, drain, wait};
 use crate::input::activated::Activated;
 use crate::input::file::{self, RunFile};
 use crate::input::interruption::Interruption;
@@ -234,7 +236,7 @@ async fn with_flags(
     Ok(Submit { after: args.after.clone(), ..Submit::new(run_id, queue, file.spec) })
 }
 
-/// Submits a run. With `again`, an ended run with the same id is forgotten before.
+/// Submits a run. With `again`, it replaces an ended run with the same id.
 pub(crate) async fn register(
     client: &Client,
     submit: &Submit,
@@ -243,11 +245,12 @@ pub(crate) async fn register(
     let run_id = &submit.run_id;
     if again {
         let before = Uploaded::of(client, run_id).await;
-        match forget::forget(client, run_id).await {
-            Err(ClientError::Refused(problem)) if problem.code == Code::RunUnknown => {}
-            forgotten => drop(forgotten?),
+        if let Some(submitted) = again::replace(client, submit).await? {
+            if let Some(note) = before.and_then(|before| code_again(&before, submit)) {
+                output::note(&note);
+            }
+            return Ok(submitted);
         }
-        before.and_then(|it| code_again(&it, submit)).inspect(|it| output::note(it));
     }
     match client.submit(submit).await {
         Err(ClientError::Refused(problem)) if problem.code == Code::RunConflict => {

@@ -134,6 +134,7 @@ pub(crate) fn table(app: &AppState) -> OpenApiRouter<AppState> {
         .routes(t.evaluation(routes!(gauntlet::execute)))
         .routes(t.leader(routes!(runs::submit, runs::list)))
         .routes(t.leader(routes!(runs::get, runs::change)))
+        .routes(t.leader(routes!(runs::replace)))
         .routes(t.leader(routes!(runs::ledger)))
         .routes(t.leader(routes!(games::list)))
         .routes(t.leader(routes!(games::extend)))

@@ -5,7 +5,7 @@ use std::time::Duration;
 use reqwest::Method;
 use ringrift_wire::{lock, run, status, work};
 
-use crate::{Client, ClientError, Request};
+use crate::{Client, ClientError};
 
 /// The leader fetches and checks a stored table before it replies.
 const TABLE_TIMEOUT: Duration = Duration::from_secs(120);
@@ -44,18 +44,27 @@ impl Client {
     /// # Errors
     /// As [`ClientError`] says.
     pub async fn submit(&self, submit: &run::Submit) -> Result<run::Submitted, ClientError> {
-        if !matches!(&submit.spec, run::RunSpec::Job(job) if !job.each_blobs.is_empty()) {
-            return self.post("/runs", submit).await;
-        }
-        let body =
-            serde_json::to_vec(submit).map_err(|error| self.unreachable(error.to_string()))?;
-        let request = Request {
-            method: Method::POST,
-            path: "/runs",
-            body: Some(body.into()),
-            patience: Some(TABLE_TIMEOUT),
-        };
-        self.ask(&request, true).await?.read()
+        self.post_run("/runs", submit).await
+    }
+
+    /// `POST /runs/{run_id}/replace`.
+    ///
+    /// # Errors
+    /// As [`ClientError`] says.
+    pub async fn replace(&self, submit: &run::Submit) -> Result<run::Submitted, ClientError> {
+        self.post_run(&format!("/runs/{}/replace", submit.run_id), submit).await
+    }
+
+    async fn post_run(
+        &self,
+        path: &str,
+        submit: &run::Submit,
+    ) -> Result<run::Submitted, ClientError> {
+        let has_table =
+            matches!(&submit.spec, run::RunSpec::Job(job) if !job.each_blobs.is_empty());
+        let patience = has_table.then_some(TABLE_TIMEOUT);
+        let body = serde_json::to_vec(submit).map(Some);
+        self.call_with_json(Method::POST, path, body, patience).await?.read()
     }
 
     /// `GET /runs/{run_id}`.

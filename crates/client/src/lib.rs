@@ -424,7 +424,8 @@ impl Client {
         path: &str,
         body: Option<&B>,
     ) -> Result<R, ClientError> {
-        self.call_with_json(method, path, body.map(serde_json::to_vec).transpose()).await?.read()
+        let body = body.map(serde_json::to_vec).transpose();
+        self.call_with_json(method, path, body, None).await?.read()
     }
 
     /// The part of a call that is compiled once for all types.
@@ -433,12 +434,13 @@ impl Client {
         method: Method,
         path: &'a str,
         body: serde_json::Result<Option<Vec<u8>>>,
+        patience: Option<Duration>,
     ) -> BoxFuture<'a, Result<Reply, ClientError>> {
         Box::pin(async move {
             let body = body.map_err(|error| self.unreachable(error.to_string()))?.map(Bytes::from);
             let rule = routes::rules(method.as_str(), path).repeat;
             let is_harmless = rule.allows(false, body.as_deref().unwrap_or_default());
-            let request = Request { method, path, body, patience: None };
+            let request = Request { method, path, body, patience };
             match (rule, &self.sessions) {
                 _ if self.fixed.is_some() => self.ask(&request, true).await,
                 _ if is_harmless => self.ask(&request, true).await,

@@ -251,6 +251,7 @@ fn items_of(command: &Command) -> usize {
         | Command::ChangeRun { .. }
         | Command::ReduceCpus { .. }
         | Command::SubmitRunAfter { .. }
+        | Command::ReplaceRun { .. }
         | Command::StepJob { .. }
         | Command::OpenSession
         | Command::CloseSession { .. }

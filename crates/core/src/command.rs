@@ -490,6 +490,18 @@ pub enum Command {
         /// Thousandths of a CPU.
         cpu_milli: u32,
     },
+    /// Forgets an ended run and registers another under its id: both happen or neither. Returns [`Reply::RunAccepted`].
+    ReplaceRun {
+        /// The id of both.
+        run: RunId,
+        /// The queue that the items of the new run go to.
+        queue: QueueName,
+        /// The spec of the new run. It has no pool.
+        #[serde(with = "crate::by_name")]
+        spec: RunSpec,
+        /// As in [`Self::SubmitRunAfter`].
+        after: Vec<RunId>,
+    },
 }
 
 /// The effect of a command on the work in the cluster. Full queues and full disks refuse some classes only.
@@ -550,6 +562,7 @@ impl Command {
             | Self::SubmitRun { .. }
             | Self::SubmitOwnedRun { .. }
             | Self::SubmitRunAfter { .. }
+            | Self::ReplaceRun { .. }
             | Self::ChangeTraining { change: TrainingChange::Start { .. }, .. }
             | Self::ChangeOptimization { change: OptimizationChange::Start { .. }, .. } => CommandClass::Brings,
             Self::AdvanceRun { advance, .. } if advance.enqueue.is_empty() => CommandClass::Upkeep,

@@ -197,6 +197,7 @@ impl Machine {
             C::SubmitRunAfter { run, queue, spec, owner, after } => {
                 self.submit_run(run, queue, spec, owner.as_ref(), after)
             }
+            C::ReplaceRun { run, queue, spec, after } => self.replace_run(run, queue, spec, after),
             C::ChangeRun { run, version, change } => self.change_run(run, *version, *change),
             C::DisownRun { run } => Ok(self.disown_run(run)),
             C::StepJob { run, most } => self.step_job(run, *most),

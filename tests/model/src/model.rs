@@ -328,6 +328,7 @@ impl Model {
             C::SubmitRunAfter { run, queue, spec, owner, after } => {
                 self.submit(run, queue, spec, owner.is_some(), after)
             }
+            C::ReplaceRun { run, queue, spec, after } => self.replace(run, queue, spec, after),
             C::RetryRun { run, .. }
             | C::RetryLost { run, .. }
             | C::RetryFrom { run, .. }

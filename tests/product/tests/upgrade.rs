@@ -274,6 +274,33 @@ async fn status_and_doctor_name_the_node_that_still_runs_the_last_release() {
     );
 }
 
+#[tokio::test]
+async fn a_refused_run_replaces_none_in_a_cluster_of_the_last_release() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut cluster = Cluster::start_with(previous(), dir.path(), 1, 1, &[]).unwrap();
+    cluster.wait_until_agreed(1, START_LIMIT).await.unwrap();
+    let cli = Binaries::locate(None).unwrap().cli();
+    let user = User { cli, dir: dir.path().to_owned(), agents: cluster.agents[0].http.clone() };
+    let submit = "submit --run-id study --again --wait --scratch";
+
+    user.ok(&format!(r#"{submit} -- echo {{"loss":"first"}}"#)).await;
+    let unknown_blob = format!("-- cat ringrift-data:blake3:{}", "a".repeat(64));
+    for rest in [
+        "--queue mistyped -- true",
+        "--attempts 0 -- true",
+        "--after unknown -- true",
+        "--after study -- true",
+        unknown_blob.as_str(),
+    ] {
+        let refused = user.call(SECRET, &format!("{submit} {rest}")).await;
+        assert_eq!(refused.status.code(), Some(1), "{rest}: {refused:?}");
+        assert!(user.ok("results study --csv").await.contains("first"), "{rest}");
+    }
+    user.ok(&format!(r#"{submit} -- echo {{"loss":"second"}}"#)).await;
+    assert!(user.ok("results study --csv").await.contains("second"));
+    assert_eq!(cluster.stop().await, Vec::<String>::new());
+}
+
 #[test]
 fn the_golden_bytes_of_the_last_release_are_unchanged() {
     let diff = r#"git diff --name-only --no-renames --diff-filter=a "$(cat tests/previous)" -- 'tests/golden/*.bin'"#;

@@ -43,6 +43,41 @@ pub(crate) async fn submit(
     State(app): State<AppState>,
     JsonBody(submit): JsonBody<Submit>,
 ) -> Answer<Submitted> {
+    register(app, submit, None).await
+}
+
+/// Submits a Job, gauntlet or tournament in place of the ended run with its id. That run and its results are forgotten only if
+/// the new one is accepted. The new run has neither an owner nor a pool.
+#[utoipa::path(
+    post, path = "/runs/{run_id}/replace", operation_id = "run_replace", tag = "runs",
+    params(("run_id" = String, Path, description = "The run.")),
+    request_body = Submit,
+    responses((status = 200, body = Submitted), (status = "default", body = Problem))
+)]
+pub(crate) async fn replace(
+    State(app): State<AppState>,
+    Path(run_id): Path<String>,
+    session: SessionSlot,
+    JsonBody(submit): JsonBody<Submit>,
+) -> Answer<Submitted> {
+    if submit.run_id != run_id {
+        return Err(Failure::invalid("run_id", "must be the same in the path and in the body"));
+    }
+    if submit.owner.is_some() {
+        return Err(Failure::invalid("owner", "is not for a run that replaces another"));
+    }
+    if matches!(submit.spec, WireSpec::Training(_) | WireSpec::Optimization(_)) {
+        return Err(Failure::invalid("spec", "must be a Job, a gauntlet or a tournament"));
+    }
+    register(app, submit, Some(session)).await
+}
+
+/// `replacement` is as in [`SubmissionOrigin`].
+async fn register(
+    app: AppState,
+    submit: Submit,
+    replacement: Option<SessionSlot>,
+) -> Answer<Submitted> {
     let requests = Arc::clone(&app.requests);
     isolation::admit_run(&requests, &submit).await?;
     let Submit { run_id, queue, owner, cluster_id, after, pool, train_pool, mut spec } = submit;
@@ -82,7 +117,7 @@ pub(crate) async fn submit(
                 id,
                 &queue,
                 spec,
-                SubmissionOrigin { owner, after },
+                SubmissionOrigin { owner, after, replacement },
                 "spec",
             )
             .await;
@@ -98,6 +133,8 @@ struct SubmissionOrigin {
     owner: Option<Owner>,
     /// The runs that must end first.
     after: Vec<RunId>,
+    /// The session of the request, if the run replaces an ended one. Without it, a repeat would replace the new run too.
+    replacement: Option<SessionSlot>,
 }
 
 /// Registers a checked spec that has no owner and waits for no other run.
@@ -117,7 +154,7 @@ async fn submit_spec(
     run: RunId,
     queue: &str,
     spec: RunSpec,
-    SubmissionOrigin { owner, after }: SubmissionOrigin,
+    SubmissionOrigin { owner, after, replacement }: SubmissionOrigin,
     path: &str,
 ) -> Answer<Submitted> {
     let run_id = run.to_string();
@@ -128,15 +165,18 @@ async fn submit_spec(
     let queue = convert::id("queue", queue)?;
     let in_spec = |failure: Failure| {
         failure.rename(|field| match (field, path) {
-            ("run_id" | "queue" | "after", _) | (_, "") => field.to_owned(),
+            ("run_id" | "queue" | "after" | "pool", _) | (_, "") => field.to_owned(),
             (field, path) => format!("{path}.{field}"),
         })
     };
-    let command = match owner {
+    let command = match (replacement, owner) {
+        (Some(session), _) => session.wrap(Command::ReplaceRun { run, queue, spec, after }),
         // Older agents know the other two commands only.
-        owner if !after.is_empty() => Command::SubmitRunAfter { run, queue, spec, owner, after },
-        Some(owner) => Command::SubmitOwnedRun { run, queue, spec, owner },
-        None => Command::SubmitRun { run, queue, spec },
+        (None, owner) if !after.is_empty() => {
+            Command::SubmitRunAfter { run, queue, spec, owner, after }
+        }
+        (None, Some(owner)) => Command::SubmitOwnedRun { run, queue, spec, owner },
+        (None, None) => Command::SubmitRun { run, queue, spec },
     };
     accepted(requests, run_id, requests.commit(command).await.map_err(in_spec)?)
 }

@@ -394,6 +394,13 @@ impl Story {
         let run: RunId = "forgotten".parse().unwrap();
         self.act(Command::SubmitRun { run: run.clone(), queue: queue(), spec: job() });
         self.act(Command::CancelRun { run: run.clone() });
+        self.act(Command::ReplaceRun {
+            run: run.clone(),
+            queue: queue(),
+            spec: job(),
+            after: Vec::new(),
+        });
+        self.act(Command::CancelRun { run: run.clone() });
         self.act(Command::ForgetRun { run });
 
         let run: RunId = "now".parse().unwrap();

@@ -5,9 +5,9 @@
 //! payloads are positional, and change only by a new variant.
 
 use ringrift_spec::format::{
-    FORMAT_10, FORMAT_11, FORMAT_WITH_ANY_GAME, FORMAT_WITH_MODES, FORMAT_WITH_NOTIFICATIONS,
-    FORMAT_WITH_POOLS, FORMAT_WITH_REACTIONS, FORMAT_WITH_TASKS, FORMAT_WITH_TRAINING, newest,
-    since,
+    FORMAT_10, FORMAT_11, FORMAT_12, FORMAT_WITH_ANY_GAME, FORMAT_WITH_MODES,
+    FORMAT_WITH_NOTIFICATIONS, FORMAT_WITH_POOLS, FORMAT_WITH_REACTIONS, FORMAT_WITH_TASKS,
+    FORMAT_WITH_TRAINING, newest, since,
 };
 use ringrift_spec::play::stored::Play;
 
@@ -76,6 +76,7 @@ impl Command {
             Self::SubmitRunAfter { run: _, queue: _, spec, owner: _, after: _ } => {
                 spec.format().max(FORMAT_WITH_TASKS)
             }
+            Self::ReplaceRun { run: _, queue: _, spec, after: _ } => spec.format().max(FORMAT_12),
             Self::ChangeRun { run: _, version: _, change } => of_run_change(change),
             Self::SetQueue { queue: _, settings } => of_queue(settings),
             Self::SetCapacity { node: _, capacity, by: _ } => {

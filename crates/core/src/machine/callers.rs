@@ -127,7 +127,8 @@ impl Machine {
             (
                 Command::SubmitRun { run, .. }
                 | Command::SubmitOwnedRun { run, .. }
-                | Command::SubmitRunAfter { run, .. },
+                | Command::SubmitRunAfter { run, .. }
+                | Command::ReplaceRun { run, .. },
                 _,
             ) if self.parent_of(run).is_some() => Err(format!(
                 "the id {run} is kept for a Training or an Optimization; choose another one"
@@ -257,6 +258,7 @@ impl Machine {
             | Command::EnqueueArray { .. }
             | Command::SubmitRun { .. }
             | Command::SubmitRunAfter { .. }
+            | Command::ReplaceRun { .. }
                 if pool::namespace_in(own).is_some() =>
             {
                 false
@@ -266,6 +268,9 @@ impl Machine {
             Command::SubmitRun { queue, .. } => queue == own,
             Command::SubmitRunAfter { queue, owner: None, after, .. } => {
                 queue == own && after.iter().all(has_run)
+            }
+            Command::ReplaceRun { run, queue, spec: _, after } => {
+                queue == own && has_run(run) && after.iter().all(has_run)
             }
             Command::CancelRun { run }
             | Command::CancelTask { run, .. }
@@ -350,7 +355,8 @@ fn names_pool(command: &Command) -> bool {
         Command::EnqueueArray { request, .. } => is_for_pool(request),
         Command::SubmitRun { spec, .. }
         | Command::SubmitOwnedRun { spec, .. }
-        | Command::SubmitRunAfter { spec, .. } => spec.pool().is_some(),
+        | Command::SubmitRunAfter { spec, .. }
+        | Command::ReplaceRun { spec, .. } => spec.pool().is_some(),
         Command::ChangeTraining { change, .. } => {
             change.spec().is_some_and(|spec| spec.pools().next().is_some())
         }

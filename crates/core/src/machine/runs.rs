@@ -58,11 +58,7 @@ impl Machine {
         if self.is_id_taken(id) {
             return Err(Refusal::RunConflict(id.clone()));
         }
-        check_spec(spec)?;
-        let awaited = self.check_awaited_runs(after)?;
-        self.use_data(spec.data_words_by(self.placement(Some(id), self.facts.now)))?;
-        // A full queue accepts a run; the run's items wait until there is room.
-        self.check_room(queue, 0)?;
+        let awaited = self.check_new_run(id, queue, spec, after)?;
         if spec.pool().is_some() && !self.make_room(spec.pool(), spec.bytes()) {
             return Err(Refusal::TooManyRuns(self.facts.runs.len() as u64));
         }
@@ -112,6 +108,49 @@ impl Machine {
         owner: &Owner,
     ) -> Result<Reply, Refusal> {
         self.submit_run(id, queue, spec, Some(owner), &[])
+    }
+
+    /// Forgets an ended run and registers another under its id. A refusal leaves the old run as it is.
+    pub(super) fn replace_run(
+        &mut self,
+        id: &RunId,
+        queue: &QueueName,
+        spec: &RunSpec,
+        after: &[RunId],
+    ) -> Result<Reply, Refusal> {
+        if self.run(id).is_none() {
+            return Err(Refusal::UnknownRun(id.clone()));
+        }
+        if self.is_loop(id) {
+            return Err(Refusal::RunConflict(id.clone()));
+        }
+        // Whether the spec of a pool's run has room shows only after other runs are dropped.
+        if spec.pool().is_some() {
+            return Err(invalid("pool", "is not for a run that replaces another"));
+        }
+        if after.contains(id) {
+            return Err(invalid("after", format!("must not name {id}, which this run replaces")));
+        }
+        self.check_new_run(id, queue, spec, after)?;
+        self.forget_run(id)?;
+        // The old run has freed its id and its place, so this is accepted.
+        self.submit_run(id, queue, spec, None, after)
+    }
+
+    /// Checks all of a new run but its id and its room. Returns the runs that it must wait for.
+    fn check_new_run(
+        &mut self,
+        id: &RunId,
+        queue: &QueueName,
+        spec: &RunSpec,
+        after: &[RunId],
+    ) -> Result<Vec<RunId>, Refusal> {
+        check_spec(spec)?;
+        let awaited = self.check_awaited_runs(after)?;
+        self.use_data(spec.data_words_by(self.placement(Some(id), self.facts.now)))?;
+        // A full queue accepts a run; the run's items wait until there is room.
+        self.check_room(queue, 0)?;
+        Ok(awaited)
     }
 
     /// Carries out a planner's step, if the run is still as the planner saw it.

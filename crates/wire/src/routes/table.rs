@@ -171,6 +171,7 @@ pub const ROUTES: &[Route] = &[
     route("GET", "/runs/{run_id}/path", &[ViewInQueue], Harmless),
     route("GET", "/runs/{run_id}/plot", &[ViewInQueue], Harmless),
     route("GET", "/runs/{run_id}/provenance", &[ViewInQueue], Harmless),
+    route("POST", "/runs/{run_id}/replace", &[SubmitInQueue], InSession),
     route("GET", "/runs/{run_id}/report", &[ViewInQueue], Harmless),
     route("GET", "/runs/{run_id}/results", &[ViewInQueue], Harmless),
     route("POST", "/runs/{run_id}/retry", &[SubmitInQueue], InSession),

@@ -93,11 +93,16 @@ impl Model {
 
     pub(super) fn by(&mut self, caller: &CallerName, command: &Command, expired: u32) -> Answer {
         let events = self.events.len();
-        let runs = self.runs.len();
         let answer = self.carry_out(command, expired);
         let new = events as u64 + 1..=self.events.len() as u64;
         self.cluster.authors.extend(new.map(|seq| (seq, caller.clone())));
-        self.runs.iter_mut().skip(runs).for_each(|run| run.author = Some(caller.clone()));
+        for (_, event) in &self.events[events..] {
+            if let Event::RunSubmitted { run, .. } = event
+                && let Some(row) = self.runs.iter_mut().find(|row| row.id == *run)
+            {
+                row.author = Some(caller.clone());
+            }
+        }
         answer
     }
 

@@ -85,6 +85,17 @@ impl Model {
         own.for_each(|row| row.past.logs.clear());
     }
 
+    fn refusal_of_run(&mut self, queue: &str, spec: &RunSpec, after: &[RunId]) -> Option<Answer> {
+        let may_succeed = |id| self.runs.iter().any(|row| &row.id == id && !row.ended_badly());
+        // The input counts as used even if the run is refused later.
+        if !after.iter().all(may_succeed)
+            || Job::of(spec).input.is_some_and(|input| !self.data.touch(input, self.now))
+        {
+            return Some(INVALID);
+        }
+        if self.has_queue(queue) { None } else { Some(Answer::Refused("UnknownQueue")) }
+    }
+
     pub(super) fn submit(
         &mut self,
         id: &RunId,
@@ -105,18 +116,11 @@ impl Model {
         if self.loops.iter().any(|it| it.is(id)) {
             return Answer::Refused("RunConflict");
         }
-        let may_succeed = |id| self.runs.iter().any(|it| &it.id == id && !it.ended_badly());
-        // The input counts as used even if the run is refused below.
-        if !after.iter().all(may_succeed)
-            || job.input.is_some_and(|it| !self.data.touch(it, self.now))
-        {
-            return INVALID;
+        if let Some(refused) = self.refusal_of_run(queue, spec, after) {
+            return refused;
         }
         let open = self.runs.iter().filter(|it| after.contains(&it.id) && it.outcome.is_none());
         let after = open.map(|it| it.id.clone()).collect();
-        if !self.has_queue(queue) {
-            return Answer::Refused("UnknownQueue");
-        }
         if self.runs.len() >= self.bounds.runs {
             let told = self.runs.iter().filter(|row| row.outcome.is_some() && !row.owned);
             let oldest =
@@ -155,6 +159,28 @@ impl Model {
         };
         self.tell(Event::RunSubmitted { run: id.clone(), kind });
         Answer::Run(true)
+    }
+
+    pub(super) fn replace(
+        &mut self,
+        id: &RunId,
+        queue: &QueueName,
+        spec: &RunSpec,
+        after: &[RunId],
+    ) -> Answer {
+        if !self.runs.iter().any(|row| row.id == *id) {
+            return Answer::Refused("UnknownRun");
+        }
+        if after.contains(id) {
+            return INVALID;
+        }
+        if let Some(refused) = self.refusal_of_run(queue.as_str(), spec, after) {
+            return refused;
+        }
+        match self.forget_run(id) {
+            Answer::Done => self.submit(id, queue, spec, false, after),
+            refused => refused,
+        }
     }
 
     pub(super) fn change_run(&mut self, id: &RunId, change: RunChange) -> Answer {

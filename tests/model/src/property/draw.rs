@@ -1,4 +1,4 @@
-//! Commands of formats 10 and 11, drawn to suit the state: blind ones would nearly all be refused.
+//! Commands of formats 10 to 12, drawn to suit the state: blind ones would nearly all be refused.
 //!
 //! All commands of an entry are drawn before it is applied, so some are stale. Items need no resources.
 
@@ -276,11 +276,20 @@ impl Dice<'_> {
         Command::SubmitRunAfter { run, queue, spec, owner, after }
     }
 
+    fn replace(&self, number: usize) -> Command {
+        let Command::SubmitRunAfter { run, queue, spec, owner: _, after } = self.submit(number)
+        else {
+            panic!("not a submission")
+        };
+        Command::ReplaceRun { run, queue, spec, after }
+    }
+
     fn run(&self) -> Command {
         let number = self.below(4);
         self.state.concrete(&match self.below(12) {
             0 => Op::CancelRun(number),
             1 => Op::DisownRun(number),
+            3 if self.state.machine.format() >= 12 => return self.replace(number),
             2..4 => Op::ForgetRun(number),
             // Format 10 lets nodes claim the copy of a pair in a suspended run, which the model does not imitate.
             4..6 if number == GAUNTLET && self.state.machine.format() < 11 => {

@@ -3,6 +3,7 @@
 mod declines;
 mod lost;
 mod placeholders;
+mod replaced;
 mod room;
 mod stored;
 
