@@ -11,6 +11,7 @@ use super::state::history::TaskKey;
 use crate::command::Command;
 use crate::data::{BlobId, DataChange};
 use crate::id::{QueueName, RunId};
+use crate::provenance::{AttemptReport, ProvenanceChange};
 use crate::queue::artifact::Artifact;
 use crate::queue::pool;
 use crate::run::stored::StoredResult;
@@ -101,17 +102,114 @@ impl Machine {
 
     /// A blob of others that a runner's command would make the agents read or keep for it.
     pub(super) fn foreign_blob(&self, runner: &str, command: &Command) -> Option<BlobId> {
-        let is_foreign = |id: &BlobId| self.catalog().withholds(pool::of_runner(runner), id);
-        match command {
-            _ if !self.catalog().isolates() => None,
-            Command::Complete { result, .. } => {
-                StoredResult::blob_in(&result.text).filter(is_foreign)
-            }
-            Command::Keep { artifact: Artifact::Log(copy), .. } => copy.blobs().find(is_foreign),
-            Command::ChangeData(DataChange::Retain { blob, parts }) => {
-                parts.iter().chain([blob]).copied().find(is_foreign)
-            }
-            _ => None,
+        if !self.catalog().isolates() {
+            return None;
         }
+        let pool = pool::of_runner(runner)?;
+        blobs_from_runner(command).into_iter().find(|id| self.catalog().withholds(Some(pool), id))
+    }
+}
+
+/// The blobs that a command makes the agents read or keep, if a runner may send it.
+fn blobs_from_runner(command: &Command) -> Vec<BlobId> {
+    match command {
+        Command::InSession { command, .. } | Command::By { command, .. } => {
+            blobs_from_runner(command)
+        }
+        Command::Complete { result, .. } => Vec::from_iter(StoredResult::blob_in(&result.text)),
+        Command::Keep { work_id: _, artifact } => match artifact {
+            Artifact::Checkpoint { token: _, checkpoint } => {
+                checkpoint.iter().map(|checkpoint| checkpoint.tree).collect()
+            }
+            Artifact::Log(copy) => copy.blobs().collect(),
+        },
+        Command::Provenance(change) => match change {
+            ProvenanceChange::Report { work_id: _, node: _, report } => match &**report {
+                AttemptReport::FailedOutputs(outputs) => outputs.blobs().collect(),
+                AttemptReport::SettingUp | AttemptReport::Environment(_, _) => Vec::new(),
+            },
+            ProvenanceChange::Describe { .. } | ProvenanceChange::Image { .. } => Vec::new(),
+        },
+        Command::ChangeData(change) => data_from_runner(change),
+        Command::Enqueue(_)
+        | Command::EnqueueArray { .. }
+        | Command::Claim(_)
+        | Command::Start { .. }
+        | Command::Heartbeat { .. }
+        | Command::Fail { .. }
+        | Command::Release { .. }
+        | Command::Cancel { .. }
+        | Command::CancelArray { .. }
+        | Command::Redrive { .. }
+        | Command::SetQueue { .. }
+        | Command::RemoveQueue { .. }
+        | Command::SetCapacity { .. }
+        | Command::ExpireNode { .. }
+        | Command::OpenSession
+        | Command::CloseSession { .. }
+        | Command::LockAcquire { .. }
+        | Command::LockLeave { .. }
+        | Command::LockRelease { .. }
+        | Command::SubmitRun { .. }
+        | Command::AdvanceRun { .. }
+        | Command::CancelRun { .. }
+        | Command::Tick
+        | Command::InitCluster { .. }
+        | Command::ChangeMembers { .. }
+        | Command::RaiseFormat { .. }
+        | Command::SubmitOwnedRun { .. }
+        | Command::DisownRun { .. }
+        | Command::RetryRun { .. }
+        | Command::ForgetRun { .. }
+        | Command::ClaimItem { .. }
+        | Command::DrainNode { .. }
+        | Command::ChangeRun { .. }
+        | Command::SubmitRunAfter { .. }
+        | Command::StepJob { .. }
+        | Command::CancelTask { .. }
+        | Command::RecordIncident { .. }
+        | Command::ChangeMode(_)
+        | Command::ChangeAccess(_)
+        | Command::ChangeTraining { .. }
+        | Command::ChangeOptimization { .. }
+        | Command::CopyPair { .. }
+        | Command::ChangeRatings { .. }
+        | Command::SetHealth(_)
+        | Command::Notify(_)
+        | Command::PackResults { .. }
+        | Command::Decline { .. }
+        | Command::FailDeclinedRun(_)
+        | Command::PackGames { .. }
+        | Command::ExtendRun { .. }
+        | Command::RetryLost { .. }
+        | Command::RetryFrom { .. }
+        | Command::RetryWith { .. }
+        | Command::ReduceCpus { .. }
+        | Command::ReplaceRun { .. } => Vec::new(),
+    }
+}
+
+/// The same for a change of the catalog.
+fn data_from_runner(change: &DataChange) -> Vec<BlobId> {
+    match change {
+        DataChange::Retain { blob, parts } => parts.iter().chain([blob]).copied().collect(),
+        // Its route leaves out the blobs of others.
+        DataChange::Renew { .. } => Vec::new(),
+        DataChange::Hold { .. }
+        | DataChange::Lose { .. }
+        | DataChange::Name { .. }
+        | DataChange::Forget { .. }
+        | DataChange::Charge { .. }
+        | DataChange::NameInQueue { .. }
+        | DataChange::SetQuota { .. }
+        | DataChange::SetStore { .. }
+        | DataChange::SetStored { .. }
+        | DataChange::GiveUp { .. }
+        | DataChange::SetLasting { .. }
+        | DataChange::Pin { .. }
+        | DataChange::Unpin
+        | DataChange::SetAlarm(_)
+        | DataChange::Isolate(_)
+        | DataChange::Grant { .. } => Vec::new(),
     }
 }

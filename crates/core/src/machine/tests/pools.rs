@@ -6,8 +6,11 @@ use super::changes::submit;
 use super::{Bench, claimer, job, task};
 use crate::access::{Principal, Role};
 use crate::command::{Claim, Command, FORMAT};
+use crate::data::{BlobId, DataChange};
 use crate::id::{QueueName, WorkId};
 use crate::limits;
+use crate::provenance::{AttemptReport, FailedOutputs, ProvenanceChange};
+use crate::queue::artifact::{Artifact, Checkpoint};
 use crate::queue::pool::{self, Obstacle};
 use crate::queue::resources::{Capacity, ReportedBy};
 use crate::queue::tenant::QueueSettings;
@@ -76,6 +79,38 @@ fn only_a_runner_serves_a_pool_and_only_an_operator_gives_it_work() {
     assert!(!allows("program", Role::Work, Command::Claim(claim("n", &["lab:gpu"]))));
     assert!(!allows("anna", Role::Submit, submit("r", job_of("lab:gpu"), &[])));
     assert!(allows("controller", Role::Operate, submit("r", job_of("lab:gpu"), &[])));
+}
+
+#[test]
+fn an_isolated_runner_keeps_only_checkpoints_and_failed_outputs_of_its_namespace() {
+    let mut bench = two_tenants();
+    let own = BlobId([1; 32]);
+    let foreign = BlobId([2; 32]);
+    for change in [
+        DataChange::Isolate(true),
+        DataChange::Hold { node: "agent".parse().unwrap(), blobs: vec![(own, 5), (foreign, 5)] },
+        DataChange::Grant { scope: pool::scope("lab:gpu").unwrap(), blobs: vec![own] },
+    ] {
+        bench.apply(Command::ChangeData(change)).expect("changed");
+    }
+    let (work_id, token) = bench.claim_as(claim(OURS, &["lab:gpu"]))[0];
+    let runner = Principal { name: OURS.parse().unwrap(), role: Role::Runner, queue: None };
+    let report = |outputs| {
+        let node = OURS.parse().unwrap();
+        let report = AttemptReport::FailedOutputs(outputs).into();
+        Command::Provenance(ProvenanceChange::Report { work_id, node, report })
+    };
+    for blob in [own, foreign] {
+        let checkpoint = Some(Checkpoint { tree: blob, sequence: 1, is_whole: true });
+        for command in [
+            Command::Keep { work_id, artifact: Artifact::Checkpoint { token, checkpoint } },
+            report(FailedOutputs { matching: Some(blob), named: None }),
+            report(FailedOutputs { matching: Some(own), named: Some(blob) }),
+        ] {
+            let checked = bench.machine.check_rights(&runner, &command);
+            assert_eq!(checked.is_ok(), blob == own, "{command:?}: {checked:?}");
+        }
+    }
 }
 
 #[test]
