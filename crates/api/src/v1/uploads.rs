@@ -2,8 +2,9 @@
 //!
 //! Any agent takes uploads and serves contents, and only the leader knows the queue's blobs. So the agent asks it by these routes.
 
-use std::collections::BTreeSet;
-use std::sync::Arc;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
 use axum::Json;
 use axum::extract::{Path, State};
@@ -25,8 +26,27 @@ use crate::AppState;
 use crate::middleware::body::JsonBody;
 use crate::middleware::reply::Answer;
 
-/// The outputs of the queue that asked last. Without it, each of 50,000 downloads would read all results of its Job.
-pub(crate) type KnownOutputs = tokio::sync::Mutex<(QueueName, BTreeSet<BlobId>)>;
+/// How long the outputs of a queue are remembered. Finding them again takes up to a second.
+const OUTPUTS_KEPT: Duration = Duration::from_secs(60);
+
+/// The outputs of one queue. Its requests wait for one search together, and those of other queues do not wait for it.
+type QueueOutputs = Arc<tokio::sync::Mutex<BTreeSet<BlobId>>>;
+
+/// The outputs of the queues that have asked lately, each with the time at which it is forgotten. Without them, each of 50,000
+/// downloads would read all results of its Job.
+#[derive(Debug, Default)]
+pub(crate) struct KnownOutputs(Mutex<BTreeMap<QueueName, (Duration, QueueOutputs)>>);
+
+impl KnownOutputs {
+    fn of(&self, queue: &QueueName, now: Duration) -> QueueOutputs {
+        let mut queues = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        queues.retain(|_, (until, _)| now < *until);
+        let (_, outputs) = queues
+            .entry(queue.clone())
+            .or_insert_with(|| (now.saturating_add(OUTPUTS_KEPT), QueueOutputs::default()));
+        Arc::clone(outputs)
+    }
+}
 
 /// The record of a blob. For a queue, any blob but its uploads and the outputs of its runs is unknown.
 pub(super) async fn visible(
@@ -44,12 +64,13 @@ pub(super) async fn visible(
     let Some(queue) = queue.filter(|queue| !catalog.belongs_to(queue, &id)) else {
         return Ok(Json(status));
     };
-    let mut known = app.port.known_outputs.lock().await;
-    if known.0 != queue || !known.1.contains(&id) {
+    let outputs = app.port.known_outputs.of(&queue, app.requests.clock.monotonic());
+    let mut known = outputs.lock().await;
+    if !known.contains(&id) {
         let facts = app.requests.view_own(Machine::freeze)?;
-        *known = app.requests.compute(move || (queue.clone(), facts.outputs_of(&queue))).await?;
+        *known = app.requests.compute(move || facts.outputs_of(&queue)).await?;
     }
-    Ok(Json(known.1.contains(&id).then_some(status).ok_or(DataError::Unknown(id))?))
+    Ok(Json(known.contains(&id).then_some(status).ok_or(DataError::Unknown(id))?))
 }
 
 /// How much the tokens of a queue have uploaded, and may upload.
@@ -131,4 +152,30 @@ pub(crate) async fn charge(
             .await?;
     }
     visible(&app, blob, Some(queue)).await
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_queue_has_its_own_outputs_and_lock_for_a_while() {
+        let known = KnownOutputs::default();
+        let speech: QueueName = "speech".parse().unwrap();
+        let vision: QueueName = "vision".parse().unwrap();
+        let blob = BlobId([1; 32]);
+        let has_blob = |queue: &QueueName, now: Duration| {
+            let outputs = known.of(queue, now);
+            let outputs = outputs.try_lock().unwrap();
+            outputs.contains(&blob)
+        };
+
+        let outputs = known.of(&speech, Duration::ZERO);
+        let mut search = outputs.try_lock().unwrap();
+        search.insert(blob);
+        assert!(!has_blob(&vision, Duration::ZERO));
+        drop(search);
+        assert!(has_blob(&speech, OUTPUTS_KEPT / 2));
+        assert!(!has_blob(&speech, OUTPUTS_KEPT));
+    }
 }
