@@ -47,7 +47,7 @@ pub(crate) async fn run(client: &Client, flags: Doctor, json: bool) -> Result<Ex
         return print(of_machine(&flags).await, json);
     }
     match client.status().await {
-        Ok(status) => findings.extend(of_cluster(client, &status, &flags).await?),
+        Ok(status) => findings.extend(of_cluster(client, &status, &flags, json).await?),
         Err(error) => {
             let is_about_here = flags.installation.is_empty() && flags.node.is_none();
             findings.push(unreachable(error, is_default && is_about_here));
@@ -66,7 +66,7 @@ pub(super) async fn passive(client: &Client, status: Option<&Status>) -> Vec<Fin
     // The error of a setting quotes its value, which may be a secret.
     findings.retain(|finding| !matches!(finding.check, Topic::Settings | Topic::Store));
     if let Some(status) = status {
-        findings.extend(of_cluster(client, status, &flags).await.unwrap_or_default());
+        findings.extend(of_cluster(client, status, &flags, false).await.unwrap_or_default());
     }
     findings
 }
@@ -86,6 +86,7 @@ async fn of_cluster(
     client: &Client,
     status: &Status,
     flags: &Doctor,
+    json: bool,
 ) -> Result<Vec<Finding>, Failure> {
     let is_wanted = |node: &String| flags.node.as_ref().is_none_or(|only| only == node);
     let mut findings = cluster::of_status(status);
@@ -95,6 +96,8 @@ async fn of_cluster(
     }
     let (nodes, members) = tokio::join!(client.get::<Nodes>("/nodes"), client.members());
     findings.extend(members.iter().flat_map(cluster::of_members));
+    let with_capacity = nodes.as_ref().map(|nodes| nodes.nodes.as_slice()).unwrap_or_default();
+    findings.extend(cluster::of_absent(status, with_capacity, json || flags.node.is_some()));
     match nodes {
         Ok(mut nodes) => {
             findings.extend(cluster::of_nodes(&nodes));

@@ -7,6 +7,7 @@ use ringrift_wire::tenancy::{DrainedNode, NodeCapacity, Nodes, ReportedBy};
 use ringrift_wire::version::ProgramBuild;
 
 use crate::commands::status::store_in_words;
+use crate::output;
 
 /// The leader calls each member several times a second.
 const RAFT_SILENCE_SECONDS: f64 = 10.0;
@@ -79,16 +80,49 @@ pub(super) fn of_status(status: &Status) -> Vec<Finding> {
         findings.push(Topic::Disk.failed(message, FREE_SPACE).on(&low.node_id));
     }
     for (id, peer) in &status.peers {
-        findings.extend(of_peer(peer, status).into_iter().map(|finding| finding.on(id)));
+        if peer.state == PeerState::Alive {
+            findings.extend(of_peer(peer, status).into_iter().map(|finding| finding.on(id)));
+        }
+    }
+    findings
+}
+
+/// Warns of each absent peer that the cluster still counts on. The others get one finding together, and with `names_all` also
+/// one each.
+pub(super) fn of_absent(status: &Status, nodes: &[NodeCapacity], names_all: bool) -> Vec<Finding> {
+    let learners = status.learner_node_ids.as_deref().unwrap_or_default();
+    let mut findings = Vec::new();
+    let mut gone = 0;
+    for (id, peer) in &status.peers {
+        if peer.state == PeerState::Alive {
+            continue;
+        }
+        let message = format!("its state is {}", peer.state);
+        let finding = if status.voter_node_ids.contains(id) || learners.contains(id) {
+            let remedy = "start its agent; if the machine is gone, `ringrift cluster remove` it";
+            Topic::Agents.warning(message, remedy)
+        } else if peer.state != PeerState::Failed || nodes.iter().any(|node| node.node_id == *id) {
+            Topic::Agents
+                .warning(message, "check its agent and its network, unless the machine is gone")
+        } else {
+            gone += 1;
+            if !names_all {
+                continue;
+            }
+            Topic::Agents.ok(format!("{message}, and the cluster no longer counts on it"))
+        };
+        findings.push(finding.on(id));
+    }
+    if gone > 0 {
+        let machines = output::amount(gone, "machine");
+        let message =
+            format!("the cluster no longer counts on {machines} that left or failed; see --json");
+        findings.push(Topic::Agents.ok(message));
     }
     findings
 }
 
 fn of_peer(peer: &Peer, status: &Status) -> Vec<Finding> {
-    if peer.state != PeerState::Alive {
-        let remedy = "start its agent; if the machine is gone, `ringrift cluster remove` it";
-        return vec![Topic::Agents.warning(format!("its state is {}", peer.state), remedy)];
-    }
     let mut findings = vec![ports(peer, status)];
     let Some(facts) = &peer.facts else {
         let remedy = "try again in a minute, or run `ringrift doctor --local` there";

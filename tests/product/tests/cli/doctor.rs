@@ -1,4 +1,4 @@
-//! `ringrift doctor` on a machine with the four cards of `agent/tests/agent/gpus/kernels.c`.
+//! `ringrift doctor` on a machine with the four cards of `agent/tests/agent/gpus/kernels.c`, and after agents are gone.
 
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
@@ -7,7 +7,7 @@ use ringrift_harness::agents::{Binaries, SECRET, free_port, wait_for};
 use serde_json::Value;
 use tokio::process::Command;
 
-use super::{AGREE_LIMIT, ringrift, text};
+use super::{AGREE_LIMIT, agents, ringrift, text};
 
 /// The UUID of each card, without its last digit.
 const CARD: &str = "GPU-00000000-0000-0000-0000-00000000000";
@@ -75,4 +75,36 @@ async fn a_machine_is_checked_without_an_agent() {
     }
     assert_eq!(output.status.code(), Some(1));
     assert!(!dir.path().join("data").exists());
+}
+
+#[tokio::test]
+async fn a_lost_voter_gets_a_warning_and_a_lost_client_is_only_counted() {
+    let dir = tempfile::tempdir().unwrap();
+    let (mut cluster, agent) = agents(dir.path(), 3, 0, &[]).await;
+    let flags =
+        "--client --node-id rented --data-dir rented --listen 127.0.0.1:0 --swim-port 0 --slots 0";
+    let mut rented = Command::new(cluster.binaries.agent());
+    rented.args(flags.split(' ')).args(["--token", SECRET, "--join", &agent]);
+    let mut rented = rented.current_dir(dir.path()).kill_on_drop(true).spawn().unwrap();
+    let of_rented =
+        || async { text(&ringrift(&agent, &["doctor", "--no-tasks", "--node", "rented"]).await) };
+    let has_joined = || async { Ok(of_rented().await.contains("\nrented\n").then_some(())) };
+    wait_for("the client has joined", AGREE_LIMIT, has_joined).await.unwrap();
+
+    rented.kill().await.unwrap();
+    cluster.agents[2].kill().await;
+    let both_failed = || async {
+        let said = text(&ringrift(&agent, &["doctor", "--no-tasks"]).await);
+        let is_told = said.contains("counts on 1 machine") && said.contains("its state is failed");
+        if is_told { Ok(Some(said)) } else { Err(said) }
+    };
+    let said = wait_for("both have failed", AGREE_LIMIT, both_failed).await.unwrap();
+    assert!(said.contains("agent-3\n  warning") && !said.contains("rented"), "{said}");
+    assert!(of_rented().await.contains("no longer counts on it"));
+    let output = ringrift(&agent, &["doctor", "--no-tasks", "--json"]).await;
+    let report: Value = serde_json::from_slice(&output.stdout).unwrap();
+    let findings = report["findings"].as_array().unwrap();
+    let finding = findings.iter().find(|finding| finding["node_id"] == "rented").unwrap();
+    assert_eq!(finding["status"], "ok");
+    cluster.stop().await;
 }
