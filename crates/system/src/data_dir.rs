@@ -114,15 +114,15 @@ impl DataDir {
         }
     }
 
-    /// Removes the name and the lock from a directory that was empty when it was opened.
+    /// Removes the lock and any name from a directory that was empty when it was opened.
     ///
     /// # Errors
     /// When one of them cannot be removed.
     pub fn abandon(self) -> io::Result<()> {
-        [NODE_ID_FILE, LOCK_FILE]
-            .map(|name| self.path.join(name))
-            .iter()
-            .try_for_each(fs::remove_file)
+        match fs::remove_file(self.path.join(NODE_ID_FILE)) {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
+            Ok(()) | Err(_) => fs::remove_file(self.path.join(LOCK_FILE)),
+        }
     }
 
     /// The path.
@@ -348,9 +348,12 @@ pub fn write_durably(directory: &Path, name: &str, content: &[u8]) -> io::Result
     let mut private = File::options();
     private.create(true).truncate(true).write(true).mode(0o600);
     let mut file = private.open(&partial)?;
-    file.write_all(content)?;
-    file.sync_all()?;
-    fs::rename(&partial, directory.join(name))?;
+    let written = file
+        .write_all(content)
+        .and_then(|()| file.sync_all())
+        .and_then(|()| fs::rename(&partial, directory.join(name)));
+    // If the removal fails too, the first error is the one to report.
+    written.inspect_err(|_| drop(fs::remove_file(&partial)))?;
     sync_directory(directory)
 }
 

@@ -366,6 +366,25 @@ async fn a_baseline_that_crashes_promotes_nobody_and_its_last_words_are_shown() 
     cluster.stop().await;
 }
 
+#[tokio::test]
+async fn a_restore_that_cannot_write_its_name_can_be_tried_again() {
+    let dir = tempfile::tempdir().unwrap();
+    let data_dir = dir.path().join("data");
+    let backup = concat!(env!("CARGO_MANIFEST_DIR"), "/../golden/backup-11.bin");
+    // As on a full disk, files can be created but not written.
+    let refused = Command::new("sh")
+        .args(["-c", r#"trap '' XFSZ; ulimit -f 0; exec "$@""#, "sh"])
+        .arg(Binaries::locate(None).unwrap().agent())
+        .args(["restore", "--from", backup, "--data-dir"])
+        .arg(&data_dir)
+        .output()
+        .await
+        .unwrap();
+    assert!(String::from_utf8_lossy(&refused.stderr).contains("node-id"), "{refused:?}");
+    let restored = json(&restore(&["--from", backup], &data_dir).await);
+    assert_eq!(restored["from_cluster_id"], "golden");
+}
+
 /// Runs `ringrift-agent restore`.
 async fn restore(how: &[&str], data_dir: &Path) -> Output {
     let binaries = Binaries::locate(None).unwrap();

@@ -205,11 +205,10 @@ fn run(args: RestoreArgs) -> Result<RestoredCluster, Refused> {
     let new_directories: Vec<&Path> =
         data_dir.ancestors().take_while(|path| !path.exists()).collect();
     let owned = DataDir::open(&data_dir)?;
-    let node_id = own_name(&owned, wanted_name)?;
-    let outcome = match file {
+    let outcome = own_name(&owned, wanted_name).and_then(|node_id| match file {
         Some(file) => sources::from_file(file, None, &owned, node_id, now),
         None => from_store_at(store.as_deref(), backup.as_deref(), &owned, node_id, now),
-    };
+    });
     if outcome.is_err() && restore::copy_in(&data_dir).is_none() {
         remove_leftovers(owned, &new_directories);
     }
