@@ -13,6 +13,11 @@ pub fn write(data_dir: &Path, cluster_id: &str, forked: Moment) -> io::Result<()
     write_durably(data_dir, FILE, format!("{cluster_id} {}\n", forked.0).as_bytes())
 }
 
+/// Removes the record of a restore that has failed.
+pub fn remove(data_dir: &Path) -> io::Result<()> {
+    fs::remove_file(data_dir.join(FILE))
+}
+
 /// The restored cluster's id and the time; `None` if no backup was restored into this directory.
 pub(crate) fn read(data_dir: &Path) -> Option<(String, Moment)> {
     let text = fs::read_to_string(data_dir.join(FILE)).ok()?;

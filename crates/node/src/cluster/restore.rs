@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::{CommandFactory as _, FromArgMatches as _, Parser};
+use ringrift_blobs::origin;
 use ringrift_consensus::restore::{self, RestoreError, Restored};
 use ringrift_core::id::NodeId;
 use ringrift_core::time::Moment;
@@ -247,6 +248,7 @@ fn from_store_at(
 /// The next try needs an empty directory. It names any file that is left, so errors are ignored here.
 fn remove_leftovers(owned: DataDir, new_directories: &[&Path]) {
     let _no_blobs = fs::remove_dir_all(owned.data());
+    let _no_origin = origin::remove(owned.path());
     if owned.abandon().is_ok() {
         let _left = new_directories.iter().try_for_each(fs::remove_dir);
     }

@@ -104,9 +104,34 @@ pub(super) fn from_file(
     };
     let data_dir = directory.path().to_owned();
     let cluster_id = drawn_cluster_id()?;
-    let restored = restore::restore_with(file, &data_dir, &node_id, &cluster_id, now, relocate);
-    let restored = restored.map_err(Refused::Restore)?;
+    // The replica comes last, since an agent starts from it. An origin without it names a cluster that never exists.
     origin::write(&data_dir, &cluster_id, Moment(head.created_ms))
         .map_err(|source| Refused::Disk { what: "write in", path: data_dir.clone(), source })?;
+    let restored = restore::restore_with(file, &data_dir, &node_id, &cluster_id, now, relocate);
+    let restored = restored.map_err(Refused::Restore)?;
     Ok(RestoredCluster { restored, node_id, data_dir, head: Some(head), blobs })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_replica_is_left_without_its_origin() {
+        let root = tempfile::tempdir().unwrap();
+        let directory = DataDir::open(root.path()).unwrap();
+        let try_restore = || {
+            let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/golden/backup-11.bin");
+            let backup = File::open(path).unwrap();
+            from_file(backup, None, &directory, "a".parse().unwrap(), Moment(0))
+        };
+        let origin = root.path().join("origin");
+        fs::create_dir(&origin).unwrap();
+        assert!(matches!(try_restore(), Err(Refused::Disk { .. })));
+        assert_eq!(restore::copy_in(root.path()), None);
+
+        fs::remove_dir(&origin).unwrap();
+        assert!(try_restore().is_ok());
+        assert!(origin.is_file() && restore::copy_in(root.path()).is_some());
+    }
 }
