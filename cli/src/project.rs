@@ -148,7 +148,9 @@ impl Project {
 
     pub(crate) fn warn_of_contents(&self) {
         let taken = &self.listing.taken;
-        let links = taken.iter().filter(|it| self.leads_outside(it));
+        let links = taken
+            .iter()
+            .filter(|link| leads_outside(&self.root, link, |path| self.listing.has(path)));
         name(
             "warning: links that point outside the upload",
             links,
@@ -161,18 +163,29 @@ impl Project {
             "list them in .ringriftignore, and use --secret",
         );
     }
+}
 
-    fn leads_outside(&self, link: &Path) -> bool {
-        let path = self.root.join(link);
-        let Ok(target) = path.read_link() else { return false };
-        let is_sent = |real: PathBuf| {
-            real == self.root || real.strip_prefix(&self.root).is_ok_and(|it| self.listing.has(it))
-        };
-        // A setup may create a target that is missing here.
-        let stays_inside = is_inside(&link.with_file_name(&target));
-        path.canonicalize()
-            .map_or(!stays_inside, |real| !is_sent(real) || (target.is_relative() && !stays_inside))
-    }
+/// Stores a whole directory without a name.
+pub(crate) async fn put_directory(client: &Client, path: &Path) -> Result<BlobId, Failure> {
+    let root = path.canonicalize().map_err(unreadable(path))?;
+    let snapshot = Snapshot::take(path, &Selection::All, None).map_err(unreadable(path))?;
+    name(
+        &format!("warning: links that point outside {}", path.display()),
+        snapshot.links().filter(|link| leads_outside(&root, link, |_path| true)),
+        "nodes get only the links, so store a copy made with `cp -rL`, unless they have the same paths",
+    );
+    transfer::put_snapshot(client, path, &snapshot).await
+}
+
+/// Whether a link would miss its target on a node. `root` is canonical, and the other paths are relative to it.
+fn leads_outside(root: &Path, link: &Path, is_taken: impl Fn(&Path) -> bool) -> bool {
+    let path = root.join(link);
+    let Ok(target) = path.read_link() else { return false };
+    let is_sent = |real: PathBuf| real == root || real.strip_prefix(root).is_ok_and(&is_taken);
+    // A setup may create a target that is missing here.
+    let stays_inside = is_inside(&link.with_file_name(&target));
+    path.canonicalize()
+        .map_or(!stays_inside, |real| !is_sent(real) || (target.is_relative() && !stays_inside))
 }
 
 /// Whether a path stays below the directory that it starts from.

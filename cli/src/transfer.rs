@@ -8,7 +8,7 @@ use std::path::Path;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressFinish, ProgressStyle};
 use ringrift_client::Client;
 use ringrift_core::data::BlobId;
-use ringrift_snapshot::{Access, Part, Selection, SendError, Snapshot, StoredSnapshot};
+use ringrift_snapshot::{Access, Part, SendError, Snapshot, StoredSnapshot};
 use ringrift_wire::data::BlobStatus;
 use tempfile::NamedTempFile;
 
@@ -51,12 +51,6 @@ pub(crate) async fn put_file(
 
 pub(crate) fn unreadable(path: &Path) -> impl Fn(io::Error) -> Failure {
     move |error| Failure::usage(format!("cannot upload {}: {error}", path.display()))
-}
-
-/// Stores a whole directory without a name.
-pub(crate) async fn put_directory(client: &Client, path: &Path) -> Result<BlobId, Failure> {
-    let snapshot = Snapshot::take(path, &Selection::All, None).map_err(unreadable(path))?;
-    put_snapshot(client, path, &snapshot).await
 }
 
 /// Sends only the parts that the cluster lacks.

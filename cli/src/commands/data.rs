@@ -243,7 +243,7 @@ async fn put(
         return transfer::put_file(client, path, metadata.len(), &format!("name={name}{expect}"))
             .await;
     }
-    let digest = transfer::put_directory(client, path).await?;
+    let digest = crate::project::put_directory(client, path).await?;
     if let Some(expect) =
         expect.filter(|expected| !expected.eq_ignore_ascii_case(&digest.to_string()))
     {

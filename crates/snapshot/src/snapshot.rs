@@ -122,6 +122,12 @@ impl Snapshot {
         self.files.entries.iter().filter(|it| it.kind != Kind::Directory).map(digest).collect()
     }
 
+    /// The paths of its links, relative to its directory.
+    pub fn links(&self) -> impl Iterator<Item = &Path> {
+        let entries = self.files.entries.iter();
+        entries.filter(|entry| matches!(entry.kind, Kind::Link { .. })).map(Entry::path)
+    }
+
     /// Its digest and size.
     #[must_use]
     pub const fn summary(&self) -> Summary {

@@ -186,7 +186,7 @@ pub(super) async fn put(client: &Client, path: &Path) -> Result<BlobId, Failure>
         return Ok(digest);
     }
     match path.metadata().map_err(|error| file::unreadable(path, &error.to_string()))? {
-        metadata if metadata.is_dir() => transfer::put_directory(client, path).await,
+        metadata if metadata.is_dir() => crate::project::put_directory(client, path).await,
         metadata if metadata.is_file() => {
             let blob = transfer::put_file(client, path, metadata.len(), "").await?;
             blob.digest.parse().map_err(Failure::failed)

@@ -271,3 +271,25 @@ async fn a_directory_reaches_other_nodes_and_comes_back_as_an_output() {
     ok(&format!("data put --snapshot {}", project.display())).await;
     assert_eq!(json(&ok("data ls --json").await)["count"], 7, "a manifest, a part and the times");
 }
+
+#[tokio::test]
+async fn links_that_point_outside_a_stored_directory_are_named() {
+    let dir = tempfile::tempdir().unwrap();
+    let (_cluster, agent) = one_agent(dir.path()).await;
+    let model = dir.path().join("model");
+    std::fs::create_dir(&model).unwrap();
+    std::fs::write(model.join("net"), "weights").unwrap();
+    std::fs::write(dir.path().join("shared"), "weights").unwrap();
+    for (link, target) in [
+        ("absolute", dir.path().join("shared")),
+        ("inner", PathBuf::from("net")),
+        ("own", model.join("net")),
+        ("relative", PathBuf::from("../shared")),
+    ] {
+        std::os::unix::fs::symlink(target, model.join(link)).unwrap();
+    }
+    let stored = typed(&agent, &format!("data put {}", model.display())).await;
+    let warning = format!("links that point outside {}: absolute, relative;", model.display());
+    assert!(stored.status.success(), "{stored:?}");
+    assert!(String::from_utf8_lossy(&stored.stderr).contains(&warning), "{stored:?}");
+}
