@@ -92,6 +92,7 @@ async fn of_cluster(
     let mut findings = cluster::of_status(status);
     if let Some(store) = super::status::store(client, status).await {
         findings.extend(store.location.is_some().then(|| cluster::of_store(&store)));
+        findings.extend(store.damaged.iter().map(cluster::of_damage));
         findings.extend(store.at_risk.map(|it| cluster::of_blobs(it, status)));
     }
     let (nodes, members) = tokio::join!(client.get::<Nodes>("/nodes"), client.members());

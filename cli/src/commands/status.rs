@@ -9,7 +9,7 @@ use ringrift_client::{Client, ClientError};
 use ringrift_wire::status::{
     Health, NodeFacts, Peer, PeerLink, PeerState, RaftStats, Status, WorkStats,
 };
-use ringrift_wire::store::{BlobsAtRisk, StoreStatus};
+use ringrift_wire::store::{BlobsAtRisk, DamagedCopies, StoreStatus};
 use serde::Serialize;
 
 use crate::output::{self, Failure};
@@ -28,6 +28,8 @@ struct Report {
     store: Option<StoreStatus>,
     #[serde(skip_serializing_if = "Option::is_none")]
     at_risk: Option<BlobsAtRisk>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    damaged: Vec<DamagedCopies>,
 }
 
 /// Only the leader knows the store, and the status must appear without one too.
@@ -70,6 +72,13 @@ fn print_store(store: &StoreStatus) {
     }
 }
 
+/// One line, since a task that changes its inputs does so on every node.
+fn print_damage(damaged: &[DamagedCopies]) {
+    let Some(first) = damaged.first() else { return };
+    let advice = if damaged.len() > 1 { "lists more" } else { "has the remedy" };
+    output::line(&format!("in the last day, {first}; `ringrift doctor` {advice}"));
+}
+
 /// Longer than a client agent takes to ask a voter three times, and to give up.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -94,9 +103,10 @@ pub(crate) async fn run(client: &Client, json: bool) -> Result<ExitCode, Failure
     let (work, store) = tokio::join!(work, store(client, &status));
     let work = work.map(|work| work.stats);
     let at_risk = store.as_ref().and_then(|store| store.at_risk.clone());
+    let damaged = store.as_ref().map(|store| store.damaged.clone()).unwrap_or_default();
     let store = store.filter(|store| store.location.is_some());
     if json {
-        output::json(&Report { status, work: work?, store, at_risk })?;
+        output::json(&Report { status, work: work?, store, at_risk, damaged })?;
         return Ok(ExitCode::SUCCESS);
     }
     if let Some(reason) = &status.joining {
@@ -123,6 +133,7 @@ pub(crate) async fn run(client: &Client, json: bool) -> Result<ExitCode, Failure
     work.iter().for_each(|stats| print_work(stats, &status));
     store.iter().for_each(print_store);
     at_risk.iter().for_each(|it| output::line(&format!("data at risk: {}", it.message)));
+    print_damage(&damaged);
     print_agents(&status);
     status.warnings.iter().for_each(|warning| output::line(warning));
     tell_of_other_settings(&status);

@@ -310,6 +310,26 @@ pub enum Incident {
     },
     /// The leader sees it for the first time, or again after a failure.
     Online,
+    /// It has found copies that do not match their digests.
+    Damaged {
+        /// Their place.
+        place: DamagePlace,
+        /// The first of them.
+        blob: BlobId,
+        /// Their number.
+        copies: u32,
+    },
+}
+
+/// The place of a damaged copy.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum DamagePlace {
+    /// The file of a blob on a node.
+    File,
+    /// A directory that a node has unpacked for its tasks.
+    Directory,
+    /// The object store.
+    Store,
 }
 
 /// A duty of the leader that can fail while the cluster goes on.
@@ -439,6 +459,7 @@ impl Event {
                 Incident::GpuIdle { .. } => EventKind::GpuIdle,
                 Incident::Elected { .. } => EventKind::LeaderElected,
                 Incident::Online => EventKind::AgentOnline,
+                Incident::Damaged { .. } => EventKind::DataDamaged,
             },
         }
     }

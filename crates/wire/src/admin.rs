@@ -1,7 +1,10 @@
 //! The git checkout of a node, and the reports of agents about themselves.
 
+use ringrift_spec::data::BlobId;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
+
+use crate::store::DamagePlace;
 
 /// Reply of `GET /git/status`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -53,5 +56,15 @@ pub enum NodeIncident {
     GpuIdle {
         /// Its id.
         gpu: String,
+    },
+    /// Copies did not match their digests.
+    DataDamaged {
+        /// Their place.
+        place: DamagePlace,
+        /// The first of them.
+        #[schema(value_type = String)]
+        digest: BlobId,
+        /// Their number.
+        copies: u32,
     },
 }

@@ -1,5 +1,7 @@
 //! The cluster's object store.
 
+use std::fmt;
+
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
@@ -31,6 +33,49 @@ pub struct StoreStatus {
     /// Absent if no needed blob is at risk.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub at_risk: Option<BlobsAtRisk>,
+    /// The damaged copies that were found in the last 24 hours, by node and place.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub damaged: Vec<DamagedCopies>,
+}
+
+/// The place of a damaged copy: the file of a blob on a node, a directory that a node has unpacked, or the object store.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum DamagePlace {
+    /// A blob on a node.
+    File,
+    /// An unpacked directory.
+    Directory,
+    /// An object.
+    Store,
+}
+
+/// Copies that did not match their digests.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct DamagedCopies {
+    /// The node that has found them.
+    pub node_id: String,
+    /// Their place.
+    pub place: DamagePlace,
+    /// One of them.
+    pub digest: String,
+    /// Their number.
+    pub copies: u32,
+}
+
+impl fmt::Display for DamagedCopies {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { node_id, place, digest, copies } = self;
+        let (one, several) = match place {
+            DamagePlace::File => ("damaged file", "damaged files"),
+            DamagePlace::Directory => ("changed input directory", "changed input directories"),
+            DamagePlace::Store => ("damaged object in the store", "damaged objects in the store"),
+        };
+        match copies {
+            1 => write!(f, "{node_id} found 1 {one}: {digest}"),
+            _ => write!(f, "{node_id} found {copies} {several}, such as {digest}"),
+        }
+    }
 }
 
 /// The needed blobs that are not in the store and lack copies.
@@ -50,7 +95,7 @@ pub struct BlobsAtRisk {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 pub struct StoreQuery {
-    /// Spares the leader the search for needed blobs: `at_risk` is absent, and `pending` counts skipped blobs too.
+    /// Spares the leader the search for needed blobs: `at_risk` and `damaged` are absent, and `pending` counts skipped blobs too.
     #[serde(default)]
     pub brief: bool,
 }

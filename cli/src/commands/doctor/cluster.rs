@@ -2,7 +2,7 @@
 
 use ringrift_wire::doctor::{Finding, Topic};
 use ringrift_wire::status::{ClusterMembers, Peer, PeerLink, PeerState, Status};
-use ringrift_wire::store::{BlobsAtRisk, StoreStatus};
+use ringrift_wire::store::{BlobsAtRisk, DamagePlace, DamagedCopies, StoreStatus};
 use ringrift_wire::tenancy::{DrainedNode, NodeCapacity, Nodes, ReportedBy};
 use ringrift_wire::version::ProgramBuild;
 
@@ -54,6 +54,20 @@ pub(super) fn of_blobs(BlobsAtRisk { lost, message, .. }: BlobsAtRisk, status: &
         Topic::Data.warning(message, "make room on a voter without a known end, or use --store")
     } else {
         Topic::Data.ok(format!("{message}, since this is the only node"))
+    }
+}
+
+pub(super) fn of_damage(damaged: &DamagedCopies) -> Finding {
+    let message = format!("in the last day, {damaged}");
+    match damaged.place {
+        DamagePlace::File | DamagePlace::Directory => {
+            let remedy =
+                "let tasks copy an input before they change it; if none does, check the disk";
+            Topic::Data.warning(message, remedy).on(&damaged.node_id)
+        }
+        DamagePlace::Store => {
+            Topic::Store.warning(message, "check its disks, and that no other program writes there")
+        }
     }
 }
 

@@ -138,6 +138,9 @@ pub(crate) async fn record(
         NodeIncident::GpuIdle { gpu } => {
             Incident::GpuIdle { gpu: gpu.chars().take(limits::NAME_BYTES_MAX).collect() }
         }
+        NodeIncident::DataDamaged { place, digest, copies } => {
+            convert::damage::incident(*place, *digest, *copies)
+        }
         NodeIncident::CheckoutUpdateBegan { old_commit, new_commit } => {
             Incident::CheckoutUpdateBegan {
                 from: commit("old_commit", old_commit)?,

@@ -11,6 +11,7 @@ use ringrift_cluster::blobs::archiving::Round;
 use ringrift_cluster::blobs::risk;
 use ringrift_consensus::BackupError;
 use ringrift_core::data::Alarm;
+use ringrift_node::requests::convert::damage;
 use ringrift_node::requests::failure::Failure;
 use ringrift_wire::POSITION_HEADER;
 use ringrift_wire::backup::{BackupQuery, BlobChoice};
@@ -67,6 +68,7 @@ pub(crate) async fn store(
     let lasting = lasting_nodes(requests.replica()?);
     status.lasting = lasting.iter().map(ToString::to_string).collect();
     let Some(facts) = facts else { return Ok(Json(status)) };
+    status.damaged = requests.view_own(|machine| damage::recent(machine, requests.clock.wall()))?;
     let alive = port.data.alive();
     let search = move || {
         if status.pending > 0 && status.location.is_some() {

@@ -102,6 +102,7 @@ impl Archiver {
             backup_overdue: self.is_overdue(machine.catalog()),
             lasting: Vec::new(),
             at_risk: None,
+            damaged: Vec::new(),
         }
     }
 

@@ -71,6 +71,7 @@ pub(super) fn tell() -> Story {
     story.pins();
     story.reservation();
     story.declines();
+    story.damage();
     story
 }
 

@@ -213,6 +213,9 @@ kinds! {
     DataSafe = "data_safe", Info, [], "no data is at risk any more",
         "no data is at risk any more",
         {}
+    DataDamaged = "data_damaged", Warning, [], "copies did not match their digests; `place` is `file`, `directory` or `store`",
+        "{message}",
+        { node_id: Text, place: Text, digest: Text, copies: Number, message: Text }
     CheckpointLost = "checkpoint_lost", Warning, [], "a task starts from an older checkpoint, or from none",
         "{message}",
         { work_id: Text, task: MaybeText, lost: Text, checkpoint: MaybeText, message: Text }

@@ -6,6 +6,7 @@ pub mod capacity;
 mod caveats;
 pub mod config;
 pub mod course;
+pub mod damage;
 pub mod data;
 pub mod event;
 pub mod job;

@@ -2,6 +2,7 @@
 
 use ringrift_core::command::Command;
 use ringrift_core::data::{Alarm, BlobId, DataChange};
+use ringrift_core::event::{DamagePlace, Incident};
 use ringrift_core::queue::artifact::{Artifact, Checkpoint, LogCopy};
 use ringrift_core::time::Span;
 
@@ -48,5 +49,12 @@ impl Story {
             self.act(Command::ChangeData(change));
         }
         self.act(Command::Claim(claimer("evicted")));
+    }
+
+    pub(super) fn damage(&mut self) {
+        for place in [DamagePlace::File, DamagePlace::Directory, DamagePlace::Store] {
+            let incident = Incident::Damaged { place, blob: BlobId([0xc7; 32]), copies: 2 };
+            self.act(Command::RecordIncident { node: name("node-a"), incident });
+        }
     }
 }

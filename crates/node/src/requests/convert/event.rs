@@ -384,6 +384,16 @@ fn on_node(node: &str, incident: &Incident) -> Value {
             json!({ "node_id": node, "blobs": blobs })
         }
         Incident::GpuIdle { gpu } => json!({ "node_id": node, "gpu": gpu }),
+        Incident::Damaged { place, blob, copies } => {
+            let damaged = super::damage::damaged_copies(node, *place, *blob, *copies);
+            json!({
+                "node_id": node,
+                "place": damaged.place,
+                "digest": damaged.digest,
+                "copies": copies,
+                "message": damaged.to_string(),
+            })
+        }
         Incident::Elected { term } => json!({ "leader_id": node, "term": term }),
         Incident::ElectionReset | Incident::Online => json!({ "node_id": node }),
         Incident::LeaderForced { to } => json!({ "node_id": node, "leader_id": to.to_string() }),

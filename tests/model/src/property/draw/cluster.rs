@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use ringrift_core::access::{AccessChange, Principal, Role};
 use ringrift_core::command::Command;
-use ringrift_core::event::{Incident, Note, Severity};
+use ringrift_core::data::BlobId;
+use ringrift_core::event::{DamagePlace, Incident, Note, Severity};
 use ringrift_core::fixtures::{gauntlet, job};
 use ringrift_core::health::Absence;
 use ringrift_core::mode::{ConsensusMode, MembershipMode, ModeChange, ModeWish};
@@ -27,8 +28,12 @@ impl Dice<'_> {
         };
         let node = self.node();
         let yes = self.one_in(2);
-        let incidents =
-            [Incident::GpuIdle { gpu: "0".into() }, Incident::SyncCompleted { blobs: 1 }];
+        let incidents = [
+            Incident::GpuIdle { gpu: "0".into() },
+            Incident::GpuIdle { gpu: "1".into() },
+            Incident::SyncCompleted { blobs: 1 },
+            Incident::Damaged { place: DamagePlace::File, blob: BlobId([1; 32]), copies: 1 },
+        ];
         match self.below(10) {
             0 => Command::InitCluster { cluster_id: self.name(&["", "one", "two"]) },
             1 => Command::ChangeMembers { retired: self.maybe(self.below(3)), automatic: yes },
