@@ -8,12 +8,14 @@ mod copy;
 pub mod git;
 mod link;
 mod manifest;
+mod mend;
 mod part;
 mod project;
 pub mod requirements;
 mod select;
 mod send;
 mod snapshot;
+mod stamp;
 #[cfg(test)]
 mod tests;
 mod times;
@@ -28,6 +30,7 @@ pub use project::{Exclusion, Listing};
 pub use select::{Patterns, Selection};
 pub use send::SendError;
 pub use snapshot::{Snapshot, Summary};
+pub use stamp::{Stamp, backdate};
 pub use unpack::{Access, StoredSnapshot};
 
 /// Adds the path to an error.

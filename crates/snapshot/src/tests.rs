@@ -5,10 +5,11 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, symlink};
 use std::path::Path;
 
+use ringrift_spec::time::Moment;
 use tempfile::TempDir;
 
 use crate::manifest::{self, Entry, Kind};
-use crate::{Access, Patterns, Selection, Snapshot, StoredSnapshot};
+use crate::{Access, Patterns, Selection, Snapshot, Stamp, StoredSnapshot};
 
 fn directory(files: &[(&str, &str)]) -> TempDir {
     let root = tempfile::tempdir().unwrap();
@@ -242,4 +243,54 @@ fn the_order_of_times_travels_beside_the_content_and_ends_in_the_past() {
     let c = modified("c");
     let now = modified("");
     assert!(b == c && c < a && a <= now, "{a} {b} {c} {now}");
+}
+
+#[test]
+fn every_change_of_a_read_only_copy_shows_in_its_stamp_and_is_undone() {
+    let large = "x".repeat(3 << 20);
+    for last in ["small", large.as_str()] {
+        let source = directory(&[("a/one", "1"), ("a.b", "22"), ("z", last)]);
+        symlink("a/one", source.path().join("link")).unwrap();
+        let snapshot = take(&source);
+        let tree = || open(snapshot.root.reader()).unwrap().unwrap();
+        let part = |id| Ok(snapshot.parts.iter().find(|part| part.id == id).unwrap().reader());
+        for (script, keeps_stamp, is_damage) in [
+            ("true", true, false),
+            ("mkdir a/__pycache__; touch a/__pycache__/one.pyc", true, false),
+            ("ln a.b ../hard; chmod u+w a.b", false, false),
+            ("chmod 0 a/one a", false, false),
+            ("chmod u+w a.b; printf 23 > a.b", false, true),
+            ("chmod u+w z; echo more >> z", false, true),
+            ("rm -r a", false, true),
+            ("mkdir -p new/empty", false, true),
+            ("ln -sf z link", false, true),
+            ("rm a.b; mkdir a.b", false, true),
+            ("mv a ../moved; touch ../moved/own; ln -s ../moved a", false, true),
+        ] {
+            let outer = directory(&[]);
+            let root = outer.path().join("copy");
+            tree().unpack(&root, Access::ReadOnly, part).unwrap();
+            let seconds = u64::try_from(outer.path().metadata().unwrap().mtime()).unwrap();
+            let now = Moment((seconds + 60) * 1_000);
+            let before = Stamp::of_directory(&root, now);
+            let mut shell = std::process::Command::new("sh");
+            assert!(shell.args(["-ec", script]).current_dir(&root).status().unwrap().success());
+            assert!(before.is_some());
+            assert_eq!(Stamp::of_directory(&root, now) == before, keeps_stamp, "{script}");
+            let differed = tree().mend(&root, &outer.path().join("draft"), part).unwrap();
+            assert_eq!(differed, is_damage, "{script}");
+            let mended = Snapshot::take(&root, &Selection::All, None).unwrap();
+            assert!(keeps_stamp || mended.id() == snapshot.id(), "{script}");
+            assert_eq!(outer.path().join("moved/own").exists(), script.contains("moved"));
+        }
+    }
+}
+
+#[test]
+fn a_file_that_was_just_written_has_no_stamp_unless_it_is_dated_back() {
+    let file = tempfile::tempfile().unwrap();
+    let now = Moment(u64::try_from(file.metadata().unwrap().mtime()).unwrap() * 1_000);
+    assert_eq!(Stamp::of_file(&file.metadata().unwrap(), now), None);
+    crate::backdate(&file);
+    assert!(Stamp::of_file(&file.metadata().unwrap(), now).is_some());
 }

@@ -11,17 +11,17 @@ use ringrift_spec::data::BlobId;
 
 use crate::manifest::{Kind, Manifest, malformed, total_bytes};
 use crate::part::Joined;
-use crate::{at, times};
+use crate::{at, stamp, times};
 
 /// Contents pass through a buffer of this size.
-const BUFFER_BYTES: usize = 256 << 10;
+pub(crate) const BUFFER_BYTES: usize = 256 << 10;
 
 /// A stored directory whose manifest was checked.
 #[derive(Debug)]
 pub struct StoredSnapshot {
-    manifest: Manifest,
+    pub(crate) manifest: Manifest,
     /// The rest of its blob.
-    inline: File,
+    pub(crate) inline: File,
 }
 
 /// The permissions of unpacked files. All users may read them.
@@ -103,7 +103,12 @@ impl StoredSnapshot {
 }
 
 /// Fails if the path exists, which it can on a file system that ignores case.
-fn create(path: &Path, kind: &Kind, access: Access, contents: &mut impl BufRead) -> io::Result<()> {
+pub(crate) fn create(
+    path: &Path,
+    kind: &Kind,
+    access: Access,
+    contents: &mut impl BufRead,
+) -> io::Result<()> {
     match kind {
         Kind::Directory => {
             fs::create_dir(path)?;
@@ -122,6 +127,9 @@ fn create(path: &Path, kind: &Kind, access: Access, contents: &mut impl BufRead)
                 file.write_all(&buffer[..count])?;
                 contents.consume(count);
                 rest -= count as u64;
+            }
+            if access == Access::ReadOnly {
+                stamp::backdate(&file);
             }
             let write = if access == Access::ReadOnly { 0 } else { 0o200 };
             file.set_permissions(Permissions::from_mode(
