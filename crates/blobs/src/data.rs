@@ -4,6 +4,7 @@
 
 mod archive;
 mod blocks;
+mod damage;
 mod feeders;
 mod fetch;
 mod handover;
@@ -413,15 +414,14 @@ impl Data {
         read: impl FnOnce(&Store) -> io::Result<T> + Send + 'static,
     ) -> Result<T, DataError> {
         use io::ErrorKind::{InvalidData, NotFound, UnexpectedEof};
-        let _place = self.0.serving.acquire().await;
+        let place = self.0.serving.acquire().await;
         let found = self.on_disk(read).await;
+        drop(place);
         if let Err(error) = &found
             && matches!(error.kind(), InvalidData | UnexpectedEof | NotFound)
             && self.0.store.bytes(id).is_some()
         {
-            tracing::error!(%id, %error, "a blob is damaged; removing it. Check the disk, and that no task writes to its inputs");
-            self.0.store.remove(id);
-            let _compared_later = self.report(vec![id]).await;
+            self.check_again(id).await;
         }
         Ok(found?)
     }
@@ -443,26 +443,31 @@ impl Data {
         .await
     }
 
-    /// Removes the blobs that the cluster has forgotten, and corrects the catalog, such as after this node was away. Never returns.
+    /// Removes the blobs that the cluster has forgotten, and corrects the catalog, such as after this node was away. Also reports
+    /// damaged copies. Never returns.
     pub fn keep_disk_and_catalog_equal(&self) -> BoxFuture<'_, ()> {
         Box::pin(async move {
-            let mut was_empty = false;
-            loop {
-                // It grows when this node returns from an absence, and tasks may be waiting for its blobs.
-                let mut generation = self.connections().gossip.generation();
-                generation.mark_unchanged();
-                let compared = self.compare(was_empty).await.inspect_err(
-                    |error| tracing::debug!(%error, "cannot compare the blobs with the catalog"),
-                );
-                was_empty = matches!(compared, Ok(0));
-                let may_pass = matches!(compared, Err(DataError::Unavailable(_)));
-                let pause = if may_pass { COMPARE_RETRY_PAUSE } else { COMPARE_PERIOD };
-                tokio::select! {
-                    () = tokio::time::sleep(pause) => {}
-                    Ok(()) = generation.changed() => tokio::time::sleep(COMPARE_RETRY_PAUSE).await,
-                }
-            }
+            tokio::join!(self.keep_comparing(), self.report_damage());
         })
+    }
+
+    async fn keep_comparing(&self) {
+        let mut was_empty = false;
+        loop {
+            // It grows when this node returns from an absence, and tasks may be waiting for its blobs.
+            let mut generation = self.connections().gossip.generation();
+            generation.mark_unchanged();
+            let compared = self.compare(was_empty).await.inspect_err(
+                |error| tracing::debug!(%error, "cannot compare the blobs with the catalog"),
+            );
+            was_empty = matches!(compared, Ok(0));
+            let may_pass = matches!(compared, Err(DataError::Unavailable(_)));
+            let pause = if may_pass { COMPARE_RETRY_PAUSE } else { COMPARE_PERIOD };
+            tokio::select! {
+                () = tokio::time::sleep(pause) => {}
+                Ok(()) = generation.changed() => tokio::time::sleep(COMPARE_RETRY_PAUSE).await,
+            }
+        }
     }
 
     /// Returns the number of blobs on the disk.

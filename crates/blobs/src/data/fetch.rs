@@ -200,7 +200,7 @@ impl Data {
         tokio::time::sleep(until - now).await;
     }
 
-    /// Brings a blob to this node, unless it is here. The caller does not wait until the catalog knows the new copy.
+    /// Brings a blob to this node, unless a whole copy is here. The caller does not wait until the catalog knows the new copy.
     pub fn fetch(&self, id: BlobId) -> BoxFuture<'_, Result<PathBuf, DataError>> {
         Box::pin(async move {
             if self.copy_to_disk(id, PageCache::Keep).await? {
@@ -218,9 +218,17 @@ impl Data {
     /// Returns whether the catalog should learn of a new copy.
     async fn copy_to_disk(&self, id: BlobId, cache: PageCache) -> Result<bool, DataError> {
         let _alone = self.0.locks.take(id).await;
-        if self.0.store.bytes(id).is_some() {
-            return Ok(false);
+        match self.has_whole(id, cache).await {
+            Ok(true) => Ok(false),
+            Ok(false) => self.copy_from_others(id, cache).await,
+            // An unreadable copy may be whole, and the last one. It goes only when another takes its name.
+            Err(unreadable) => {
+                self.copy_from_others(id, cache).await.map_err(|_no_other| unreadable.into())
+            }
         }
+    }
+
+    async fn copy_from_others(&self, id: BlobId, cache: PageCache) -> Result<bool, DataError> {
         let from_holders = async {
             let (holders, has_room) = self.sources(id).await?;
             self.copy_from(id, holders, cache).await.map(|()| has_room)
@@ -305,9 +313,9 @@ impl Data {
                 return data.copy_from_leaver(id, leaver).await;
             }
             // The catalog may not know a copy that was here before.
-            let should_report =
-                data.0.store.bytes(id).is_some() || data.copy_to_disk(id, PageCache::Free).await?;
-            if should_report { data.report(vec![id]).await } else { Ok(()) }
+            let was_here = data.0.store.bytes(id).is_some();
+            let is_wanted = data.copy_to_disk(id, PageCache::Free).await?;
+            if was_here || is_wanted { data.report(vec![id]).await } else { Ok(()) }
         });
         copy.await.map_err(io::Error::other)?
     }

@@ -17,7 +17,7 @@ use ringrift_wire::data::{BlobStatus, Compared, OnDisk, Stored};
 use ringrift_worker::{Input, InputError, TaskData};
 
 use super::blocks::{BLOCK_BYTES, NewBlocks};
-use super::store::Store;
+use super::store::{Condition, PageCache, Store};
 use super::trees::{self, Trees};
 use super::{BlobLocks, COMPARE_PERIOD, DataError, insist};
 
@@ -42,10 +42,10 @@ impl RemoteData {
         })
     }
 
-    /// Downloads a blob, unless it is here. The file gets its name when its digest is right.
+    /// Downloads a blob, unless a whole copy is here. The file gets its name when its digest is right.
     async fn fetch(&self, id: BlobId) -> Result<PathBuf, DataError> {
         let _alone = self.locks.take(id).await;
-        if self.store.bytes(id).is_some() {
+        if matches!(self.trees.check_file(id, PageCache::Keep).await, Ok(Condition::Whole)) {
             return Ok(self.store.path(id));
         }
         let partial = self.store.partial(id.digits())?;

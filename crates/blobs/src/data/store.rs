@@ -8,6 +8,8 @@
 //! partial/3f9c...   a blob on its way; the next try keeps its good blocks
 //! ```
 
+mod checks;
+
 use std::collections::BTreeSet;
 use std::fs::{self, File, Permissions};
 use std::io::{self, Read as _, Seek as _};
@@ -23,6 +25,8 @@ use ringrift_system::data_dir::{sync_directory, write_durably};
 use ringrift_system::disk;
 use rustix::fs::{Advice, fadvise};
 
+use self::checks::Checks;
+pub(super) use self::checks::Condition;
 use super::blocks::{BLOCK_BYTES, BLOCK_LENGTH, Blocks, NewBlocks};
 
 /// A write leaves this much free, for the log of the agent.
@@ -35,13 +39,13 @@ const BLOB_MODE: u32 = 0o555;
 
 /// Cheap to clone.
 #[derive(Debug, Clone)]
-pub(super) struct Store(Arc<Path>);
+pub(super) struct Store(Arc<Path>, Arc<Checks>);
 
 impl Store {
     /// The folders are made at the first write.
     pub(super) fn new(root: PathBuf) -> Self {
         // Tasks run in other folders.
-        Self(std::path::absolute(&root).unwrap_or(root).into())
+        Self(std::path::absolute(&root).unwrap_or(root).into(), Arc::new(Checks::new()))
     }
 
     fn file(&self, folder: &str, id: BlobId) -> PathBuf {
@@ -101,24 +105,21 @@ impl Store {
         let file = partial.open()?;
         file.set_len(blocks.bytes())?;
         file.set_permissions(Permissions::from_mode(BLOB_MODE | 0o200))?;
+        ringrift_snapshot::backdate(&file);
         file.sync_all()?;
         drop(file);
         fs::rename(&partial.path, self.path(blocks.id()))?;
         fs::set_permissions(self.path(blocks.id()), Permissions::from_mode(BLOB_MODE))?;
+        self.trust_new(blocks.id());
         sync_directory(&folder)
-    }
-
-    /// Opens a blob, and makes it executable if an older agent has stored it.
-    pub(super) fn open_for_task(&self, id: BlobId) -> io::Result<File> {
-        let file = File::open(self.path(id))?;
-        if file.metadata()?.mode() & BLOB_MODE != BLOB_MODE {
-            let _still_readable = file.set_permissions(Permissions::from_mode(BLOB_MODE));
-        }
-        Ok(file)
     }
 
     pub(super) fn tree(&self, id: BlobId) -> PathBuf {
         self.file("trees", id)
+    }
+
+    pub(super) fn has_tree(&self, id: BlobId) -> bool {
+        self.tree(id).symlink_metadata().is_ok_and(|metadata| metadata.is_dir())
     }
 
     /// Gives the directory that `unpack` creates its name, once it is on the disk.
@@ -129,6 +130,8 @@ impl Store {
     ) -> io::Result<()> {
         let draft = self.scratch_path();
         self.folder("trees")?;
+        // A task may have put a file or a link in its place.
+        let _usually_missing = fs::remove_file(self.tree(id));
         unpack(&draft)?;
         // One flush, rather than one for each of many small files.
         rustix::fs::syncfs(File::open(&draft)?)?;
@@ -142,7 +145,7 @@ impl Store {
         discarded
     }
 
-    fn scratch_path(&self) -> PathBuf {
+    pub(super) fn scratch_path(&self) -> PathBuf {
         self.0.join(format!("partial/tree-{:016x}", getrandom::u64().unwrap_or_default()))
     }
 
@@ -185,10 +188,16 @@ impl Store {
 
     pub(super) fn remove(&self, id: BlobId) {
         let _missing = fs::remove_dir_all(self.discard_tree(id));
-        for folder in ["blobs", "blocks", "lists"] {
-            // Most blobs have only the first.
-            let _missing = fs::remove_file(self.file(folder, id));
-        }
+        let _missing = fs::remove_file(self.file("lists", id));
+        self.remove_file(id);
+    }
+
+    /// Leaves the directory and the list that were made of a blob, which tasks may be using.
+    pub(super) fn remove_file(&self, id: BlobId) {
+        // A task may have put a directory in its place.
+        let _missing =
+            fs::remove_file(self.path(id)).or_else(|_| fs::remove_dir_all(self.path(id)));
+        self.distrust(id);
     }
 
     /// Whether a blob was written so long ago that the cluster would know it by now.

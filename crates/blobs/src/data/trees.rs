@@ -1,4 +1,4 @@
-//! Directories on this node: unpacks them for tasks, keeps a bounded cache of read-only ones, and stores new ones.
+//! Directories on this node: unpacks them for tasks, keeps a bounded cache of read-only ones unchanged, and stores new ones.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
@@ -10,11 +10,15 @@ use futures::{StreamExt as _, TryStreamExt as _};
 use ringrift_client::Client;
 use ringrift_core::data::BlobId;
 use ringrift_core::limits;
-use ringrift_snapshot::{Access, Part, Selection, SendError, Snapshot, StoredSnapshot, Summary};
+use ringrift_snapshot::{
+    Access, Part, Selection, SendError, Snapshot, Stamp, StoredSnapshot, Summary,
+};
+use ringrift_wire::store::DamagePlace;
 use ringrift_worker::{Input, InputError, TaskData};
 use tokio::task::spawn_blocking;
 
-use super::store::Store;
+use super::damage::Findings;
+use super::store::{Condition, PageCache, Store};
 use super::{AT_ONCE_MAX, BlobLocks, DataError, insist};
 
 /// Bytes of unpacked directories that a node keeps while no task uses them. They can be unpacked again from its blobs.
@@ -31,6 +35,7 @@ pub(super) struct Trees {
     disk_limit: u8,
     locks: BlobLocks,
     cache: Mutex<Cache>,
+    pub(super) findings: Findings,
 }
 
 /// The directories that tasks have used since this agent started. Adopted tasks may still use others, which go with their blobs.
@@ -46,6 +51,8 @@ struct Cached {
     last_use: u64,
     /// Each task that uses it has a copy.
     pin: Arc<()>,
+    /// Its stamp when it was last found whole.
+    stamp: Option<Stamp>,
 }
 
 impl Cache {
@@ -56,8 +63,13 @@ impl Cache {
         Some(Arc::clone(&cached.pin))
     }
 
-    fn add(&mut self, id: BlobId, bytes: u64) -> Option<Arc<()>> {
-        self.trees.entry(id).or_insert_with(|| Cached { bytes, last_use: 0, pin: Arc::default() });
+    fn stamp(&self, id: BlobId) -> Option<Stamp> {
+        self.trees.get(&id)?.stamp
+    }
+
+    fn add(&mut self, id: BlobId, bytes: u64, stamp: Option<Stamp>) -> Option<Arc<()>> {
+        let new = || Cached { bytes, last_use: 0, pin: Arc::default(), stamp };
+        self.trees.entry(id).or_insert_with(new).stamp = stamp;
         self.pin(id)
     }
 
@@ -76,7 +88,13 @@ impl Cache {
 
 impl Trees {
     pub(super) fn new(store: Store, disk_limit: u8) -> Self {
-        Self { store, disk_limit, locks: BlobLocks::default(), cache: Mutex::default() }
+        Self {
+            store,
+            disk_limit,
+            locks: BlobLocks::default(),
+            cache: Mutex::default(),
+            findings: Findings::default(),
+        }
     }
 
     fn cache(&self) -> MutexGuard<'_, Cache> {
@@ -102,7 +120,48 @@ impl Trees {
         id: BlobId,
     ) -> Result<Option<StoredSnapshot>, InputError> {
         data.input(id).await?;
-        self.on_disk(move |store| StoredSnapshot::open(store.open_for_task(id)?)).await
+        self.on_disk(move |store| StoredSnapshot::open(File::open(store.path(id))?)).await
+    }
+
+    /// Checks the file of a blob, and removes it if it is damaged. The caller has the lock under which that file is written.
+    pub(super) async fn check_file(&self, id: BlobId, cache: PageCache) -> io::Result<Condition> {
+        let store = self.store.clone();
+        let condition = spawn_blocking(move || store.check(id, cache)).await??;
+        if condition == Condition::Damaged {
+            // On another thread, this could outlast a cancelled caller, and hit the next copy.
+            self.store.remove_file(id);
+            self.findings.add(DamagePlace::File, id);
+            // Without its blob, only the cache would ever delete a directory.
+            let cache = self.cache();
+            if !cache.trees.contains_key(&id) {
+                let _swept_later = self.store.discard_tree(id);
+            }
+        }
+        Ok(condition)
+    }
+
+    /// The inputs among these blobs that tasks have had before, and that still have their stamps. It reads only metadata, and
+    /// changes the thread once for a whole window of shards.
+    async fn unchanged(&self, blobs: &[BlobId]) -> Result<Vec<Option<Input>>, InputError> {
+        let mut known = Vec::new();
+        for id in blobs {
+            let mut cache = self.cache();
+            known.push((*id, cache.pin(*id), cache.stamp(*id)));
+        }
+        self.on_disk(move |store| {
+            let mut inputs = Vec::new();
+            for (id, pin, stamp) in known {
+                inputs.push(if stamp.is_some() && store.tree_stamp(id) == stamp {
+                    Some(Input { path: store.tree(id), pins: Vec::from_iter(pin) })
+                } else if store.is_unchanged_file(id) {
+                    Some(Input { path: store.path(id), pins: Vec::new() })
+                } else {
+                    None
+                });
+            }
+            Ok(inputs)
+        })
+        .await
     }
 
     /// See [`TaskData::resolve`].
@@ -112,27 +171,40 @@ impl Trees {
         id: BlobId,
     ) -> Result<Input, InputError> {
         let alone = self.locks.take(id).await;
-        let path = self.store.tree(id);
-        let pin = self.cache().pin(id);
-        if pin.is_some() && path.is_dir() {
-            return Ok(Input { path, pins: Vec::from_iter(pin) });
+        if let Some(input) = self.unchanged(&[id]).await?.pop().flatten() {
+            return Ok(input);
         }
+        let _not_evicted = self.cache().pin(id);
         let Some(tree) = self.open(data, id).await? else {
+            self.store.mark_plain(id);
             return Ok(Input { path: self.store.path(id), pins: Vec::new() });
         };
         let bytes = disk_bytes(&tree);
-        if !path.is_dir() {
+        let is_unpacked = self.store.has_tree(id);
+        if is_unpacked {
+            fetch_parts(data, &tree).await?;
+        } else {
             self.prepare(data, &tree).await?;
-            // The lock goes with the work, which continues if the task is cancelled.
-            let unpack = move |store: &Store| {
-                store.keep_tree(id, |into| {
-                    tree.unpack(into, Access::ReadOnly, |part| File::open(store.path(part)))
-                })?;
-                Ok(alone)
-            };
-            let _alone = self.on_disk(unpack).await?;
         }
-        Ok(Input { path, pins: Vec::from_iter(self.cache().add(id, bytes)) })
+        let findings = self.findings.clone();
+        // The lock goes with the work, which continues if the task is cancelled.
+        let work = move |store: &Store| {
+            let open = |part: BlobId| File::open(store.path(part));
+            if !is_unpacked {
+                store.keep_tree(id, |into| tree.unpack(into, Access::ReadOnly, open))?;
+                return Ok((store.tree_stamp(id), alone));
+            }
+            // A running task may edit a file that has been compared already. So the next task compares a mended directory again.
+            let stamp = store.tree_stamp(id);
+            if tree.mend(&store.tree(id), &store.scratch_path(), open)? {
+                findings.add(DamagePlace::Directory, id);
+                return Ok((None, alone));
+            }
+            Ok((stamp, alone))
+        };
+        let (stamp, _alone) = self.on_disk(work).await?;
+        let pins = Vec::from_iter(self.cache().add(id, bytes, stamp));
+        Ok(Input { path: self.store.tree(id), pins })
     }
 
     /// See [`TaskData::unpack`].
@@ -165,13 +237,7 @@ impl Trees {
         while let Some(evicted) = self.evict(if has_room { IDLE_TREES_BYTES_MAX } else { 0 }) {
             let _swept_later = tokio::fs::remove_dir_all(evicted).await;
         }
-        let parts = futures::stream::iter(BTreeSet::from_iter(tree.parts())).map(Ok);
-        parts
-            .try_for_each_concurrent(
-                AT_ONCE_MAX,
-                |part| async move { data.input(part).await.map(drop) },
-            )
-            .await?;
+        fetch_parts(data, tree).await?;
         self.on_disk(move |store| store.check_room(bytes, percent)).await
     }
 
@@ -184,7 +250,15 @@ impl Trees {
     /// See [`TaskData::list`].
     pub(super) async fn list(&self, data: &dyn TaskData, id: BlobId) -> Result<Input, InputError> {
         let blobs = listed(id, data.input(id).await?).await?;
-        let inputs = futures::stream::iter(blobs).map(|blob| data.resolve(blob));
+        let unchanged = self.unchanged(&blobs).await?;
+        let inputs = futures::stream::iter(blobs.into_iter().zip(unchanged)).map(
+            |(blob, input): (BlobId, Option<Input>)| async move {
+                match input {
+                    Some(input) => Ok(input),
+                    None => data.resolve(blob).await,
+                }
+            },
+        );
         let inputs: Vec<Input> = inputs.buffered(AT_ONCE_MAX).try_collect().await?;
         let (paths, pins): (Vec<_>, Vec<_>) =
             inputs.into_iter().map(|it| (it.path, it.pins)).unzip();
@@ -192,6 +266,16 @@ impl Trees {
         let path = self.on_disk(move |store| store.write_list(id, &paths)).await?;
         Ok(Input { path, pins: pins.concat() })
     }
+}
+
+async fn fetch_parts(data: &dyn TaskData, tree: &StoredSnapshot) -> Result<(), InputError> {
+    let parts = futures::stream::iter(BTreeSet::from_iter(tree.parts())).map(Ok);
+    parts
+        .try_for_each_concurrent(
+            AT_ONCE_MAX,
+            |part| async move { data.input(part).await.map(drop) },
+        )
+        .await
 }
 
 fn disk_bytes(tree: &StoredSnapshot) -> u64 {
@@ -239,9 +323,9 @@ mod tests {
     fn idle_directories_go_in_the_order_of_their_use_and_pinned_ones_stay() {
         let mut cache = Cache::default();
         let ids = [1, 2, 3].map(|byte| BlobId([byte; 32]));
-        let _running = cache.add(ids[0], 10);
+        let _running = cache.add(ids[0], 10, None);
         for id in [ids[1], ids[2], ids[1]] {
-            cache.add(id, 10);
+            cache.add(id, 10, None);
         }
         assert_eq!(
             [20, 10, 10, 0, 0].map(|most| cache.evict(most)),

@@ -1,5 +1,6 @@
 //! Clusters that lose every disk, and come back from an object store or a backup file.
 
+mod damage;
 mod safety;
 
 use std::fs;

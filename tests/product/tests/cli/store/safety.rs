@@ -13,12 +13,12 @@ done
 exit 1"#;
 
 impl StoreNode {
-    async fn worker(&self, name: &str, flags: &str) -> Self {
+    pub(super) async fn worker(&self, name: &str, flags: &str) -> Self {
         let flags = format!("--client --join {} {flags}", self.http);
         Self::start(self.disk.parent().unwrap(), name, "", &flags).await
     }
 
-    async fn submit_steps(&self) -> String {
+    pub(super) async fn submit_steps(&self) -> String {
         let dir = self.disk.parent().unwrap();
         fs::write(dir.join("steps.sh"), STEPS).unwrap();
         self.log_after(&format!(
@@ -28,19 +28,19 @@ impl StoreNode {
         .await
     }
 
-    async fn log_after(&self, command: &str) -> String {
+    pub(super) async fn log_after(&self, command: &str) -> String {
         let ended = tokio::time::timeout(LIMIT, typed(&self.http, command)).await.unwrap();
         assert_eq!(ended.status.code(), Some(4), "{ended:?}");
         self.run("logs train/0").await
     }
 
-    async fn checkpoints(&self) -> Vec<String> {
+    pub(super) async fn checkpoints(&self) -> Vec<String> {
         let task = json(&typed(&self.http, "get train/0 --json").await);
         let all = task["checkpoints"].as_array().unwrap().iter();
         all.map(|it| it["digest"].as_str().unwrap().to_owned()).collect()
     }
 
-    fn blob(&self, digest: &str) -> PathBuf {
+    pub(super) fn blob(&self, digest: &str) -> PathBuf {
         self.disk.join("data/blobs").join(digest.trim_start_matches("blake3:"))
     }
 
