@@ -9,6 +9,7 @@ mod feeders;
 mod fetch;
 mod handover;
 mod last_seen;
+mod objects;
 mod place;
 mod remote;
 mod store;

@@ -68,7 +68,7 @@ impl Data {
                     match (self.pass_through(id).await, &self.0.bucket) {
                         (Ok(content), _) => Ok(content),
                         (Err(_), Some(bucket)) => {
-                            Ok(checked(id, self.open_stored(bucket, id).await?))
+                            Ok(self.checked(id, self.open_stored(bucket, id).await?))
                         }
                         (Err(_), None) => Err(error.into()),
                     }
@@ -114,8 +114,13 @@ impl Data {
         let cause = match &self.0.bucket {
             Some(bucket) => {
                 match self.open_stored(bucket, id).and_then(|it| self.download(it, id)).await {
+                    Ok(true) => return Ok(()),
+                    Ok(false) => {
+                        self.judge_object(id).await;
+                        damaged(id)
+                    }
                     Err(error @ DataError::Unavailable(_)) => error,
-                    outcome => return outcome,
+                    Err(error) => return Err(error),
                 }
             }
             None => DataError::Unavailable(format!(
@@ -123,17 +128,19 @@ impl Data {
                 self.node_id()
             )),
         };
-        // The leader has credentials, so workers need none. A copy on its disk makes the transfer resumable.
+        // The leader has credentials, so workers need none. A copy on its disk makes the transfer resumable. This is
+        // also how it learns of a damaged object.
         let leader = self.other_leader().await?.ok_or(cause)?;
         match self.ask_until_done(&leader, id, "sync").await {
             Ok(()) => self.copy_from(id, vec![leader], PageCache::Keep).await,
             Err(maybe_full) => {
-                self.download(self.stream_from(&leader, id).await.ok_or(maybe_full)?, id).await
+                let content = self.stream_from(&leader, id).await.ok_or(maybe_full)?;
+                if self.download(content, id).await? { Ok(()) } else { Err(damaged(id)) }
             }
         }
     }
 
-    async fn stream_from(&self, member: &Member, id: BlobId) -> Option<Content> {
+    pub(super) async fn stream_from(&self, member: &Member, id: BlobId) -> Option<Content> {
         self.call(member, Method::GET, &format!("/data/{id}/content")).await.ok()
     }
 
@@ -143,7 +150,8 @@ impl Data {
         bucket.blob(&clusters, id).await.map_err(|error| unavailable(id, &error))
     }
 
-    async fn download(&self, content: Content, id: BlobId) -> Result<(), DataError> {
+    /// Returns whether the content had its digest.
+    async fn download(&self, content: Content, id: BlobId) -> Result<bool, DataError> {
         let paced = content.and_then(|piece| async move {
             self.pace(piece.len() as u64).await;
             Ok(piece)
@@ -151,18 +159,38 @@ impl Data {
         let content = StreamReader::new(Box::pin(paced));
         let _only_writer = self.0.downloads.writers.take(id).await;
         let partial = Arc::new(self.on_disk(move |store| store.partial(id.digits())).await?);
-        let error = match self.receive(content, Source::Upload(None), &partial).await {
+        let outcome = match self.receive(content, Source::Upload(None), &partial).await {
             Ok(blocks) if blocks.id() == id => {
-                return Ok(self.on_disk(move |store| store.keep(&partial, &blocks)).await?);
+                self.on_disk(move |store| store.keep(&partial, &blocks)).await?;
+                return Ok(true);
             }
-            Ok(_) => damaged(id),
+            Ok(_) => Ok(false),
             Err(DataError::Disk(error)) if error.kind() != io::ErrorKind::StorageFull => {
-                unavailable(id, &error)
+                Err(unavailable(id, &error))
             }
-            Err(error) => error,
+            Err(error) => Err(error),
         };
         partial.discard();
-        Err(error)
+        outcome
+    }
+
+    /// The stream of an object breaks at its end if it has another digest.
+    fn checked(&self, id: BlobId, content: Content) -> Content {
+        let pieces = futures::stream::try_unfold(
+            (self.clone(), content, blake3::Hasher::new()),
+            move |(data, mut content, mut hasher)| async move {
+                if let Some(piece) = content.try_next().await? {
+                    hasher.update(&piece);
+                    return Ok(Some((piece, (data, content, hasher))));
+                }
+                if hasher.finalize() == id.0 {
+                    return Ok(None);
+                }
+                tokio::spawn(async move { data.show_object_to_leader(id).await });
+                Err(io::Error::other(damaged(id)))
+            },
+        );
+        pieces.boxed()
     }
 }
 
@@ -170,29 +198,9 @@ fn unavailable(id: BlobId, error: &io::Error) -> DataError {
     DataError::Unavailable(format!("cannot fetch {id} from the store: {error}"))
 }
 
+/// A later try finds the blob whole or lost.
 fn damaged(id: BlobId) -> DataError {
-    DataError::Refused(format!(
-        "{id} is damaged in the store; delete that object, and store the blob again"
-    ))
-}
-
-/// The stream breaks at its end if it has another digest.
-fn checked(id: BlobId, content: Content) -> Content {
-    let pieces = futures::stream::try_unfold(
-        (content, blake3::Hasher::new()),
-        move |(mut content, mut hasher)| async move {
-            let Some(piece) = content.try_next().await? else {
-                return if hasher.finalize() == id.0 {
-                    Ok(None)
-                } else {
-                    Err(io::Error::other(damaged(id)))
-                };
-            };
-            hasher.update(&piece);
-            Ok(Some((piece, (content, hasher))))
-        },
-    );
-    pieces.boxed()
+    DataError::Unavailable(format!("the store has delivered other bytes than {id}; try again"))
 }
 
 /// Writes the blobs of a backup into the data directory of an agent that is not running. It blocks.

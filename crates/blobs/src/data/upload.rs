@@ -70,8 +70,7 @@ impl Data {
         let uploads = &self.0.uploads;
         let data = self.clone();
         let held = (self.lock_upload(id).await, Arc::clone(&uploads.places).acquire_owned().await);
-        let leader =
-            self.connections().consensus.clone().filter(|it| it.leadership().borrow().is_leader);
+        let leader = self.leading();
         if leader.is_none() && self.now() < *uploads.paused_until.borrow() {
             return Err(refused("has just failed to reach the store"));
         }

@@ -58,3 +58,42 @@ async fn the_inputs_that_a_task_has_changed_are_whole_for_the_next_one() {
     }
     head.shows("doctor --no-tasks", "head found 1 changed input directory").await;
 }
+
+#[tokio::test]
+async fn a_damaged_object_stays_lost_until_a_node_has_the_blob_again() {
+    let temporary = tempfile::tempdir().unwrap();
+    let dir = temporary.path();
+    let store = "RINGRIFT_STORE=bucket";
+    let object = async |node: &StoreNode, digest: &str| {
+        let backup = json(&typed(&node.http, "cluster backup --store --json").await);
+        let (cluster, _time) = backup["name"].as_str().unwrap().split_once('/').unwrap();
+        dir.join("bucket").join(cluster).join("blobs").join(digest.trim_start_matches("blake3:"))
+    };
+    let old = StoreNode::start(dir, "old", store, "").await;
+    old.submit_steps().await;
+    fs::write(dir.join("net"), "weights").unwrap();
+    let put = format!("data put {}/net", dir.display());
+    let net = old.run(&put).await;
+    let checkpoint = object(&old, &old.checkpoints().await[0]).await;
+    let of_ancestor = object(&old, &net).await;
+    old.vanish().await;
+    flip_last_bit(&checkpoint);
+    flip_last_bit(&of_ancestor);
+
+    let new = StoreNode::start(dir, "new", store, "--restore").await;
+    let own = object(&new, &net).await;
+    let download = format!("data get {net} {}/copy", dir.display());
+    assert!(!typed(&new.http, &download).await.status.success());
+    new.run("cluster backup --store").await;
+    for command in ["status", "doctor --no-tasks"] {
+        new.shows(command, "1 blob lost").await;
+        new.shows(command, "new found 1 damaged object in the store").await;
+    }
+    new.run(&put).await;
+    new.run("cluster backup --store").await;
+    assert_eq!(fs::read_to_string(own).unwrap(), "weights");
+    assert_eq!(fs::read_to_string(of_ancestor).unwrap(), "weightr");
+
+    let log = new.log_after("retry train --wait").await;
+    assert!(log.contains("fell back to") || log.contains("an empty directory"), "{log}");
+}
