@@ -5,6 +5,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
+use ringrift_spec::format::FORMAT_12;
 use serde::{Deserialize, Serialize};
 
 use super::{BlobId, Catalog};
@@ -135,6 +136,15 @@ impl Catalog {
     #[must_use]
     pub fn is_available(&self, id: BlobId) -> bool {
         self.lost_parts(id).next().is_none()
+    }
+
+    /// Whether a Training must do without a model or shard. Below format 12, a lost part does not count.
+    pub(crate) fn is_lost_to_training(&self, id: BlobId, format: u16) -> bool {
+        if format >= FORMAT_12 {
+            !self.lost.is_empty() && !self.is_available(id)
+        } else {
+            self.lost.contains(&id)
+        }
     }
 
     /// Whether absent nodes could bring back all that a blob and its parts lack.

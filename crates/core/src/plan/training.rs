@@ -189,7 +189,11 @@ impl Planner<'_> {
     }
 
     fn has_blob(&self, blob: &BlobId) -> bool {
-        self.catalog.blobs().contains_key(blob) && !self.catalog.lost().contains(blob)
+        self.catalog.blobs().contains_key(blob) && !self.lacks(*blob)
+    }
+
+    fn lacks(&self, blob: BlobId) -> bool {
+        self.catalog.is_lost_to_training(blob, self.format)
     }
 
     /// The metrics that one more stage may keep; `None` in a format without them.
@@ -381,7 +385,7 @@ impl Planner<'_> {
         let played = if may_have_some { generation.played.as_ref() } else { None };
         let shards = played.into_iter().flat_map(|played| (0..).zip(played.shards.iter()));
         shards
-            .filter(|(_, shard)| generation.wants_replay || self.catalog.lost().contains(shard))
+            .filter(|(_, shard)| generation.wants_replay || self.lacks(**shard))
             .map(|(index, _)| index)
     }
 

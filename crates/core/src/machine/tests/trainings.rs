@@ -486,6 +486,23 @@ fn a_lost_shard_is_played_again_and_another_digest_is_counted() {
 }
 
 #[test]
+fn a_shard_with_a_lost_part_is_played_again() {
+    let mut world = Loop::new(spec(Order::Lockstep(0), 2), 5);
+    let training = world.until(|training| training.settled == 1);
+    let shard = training.generation(1).unwrap().played.as_ref().unwrap().shards[2];
+    let part = world.hold(BlobId([0xd1; 32]));
+    let retain = DataChange::Retain { blob: shard, parts: vec![part] };
+    world.bench.apply(Command::ChangeData(retain)).unwrap();
+    world.lose(vec![part]);
+    world.noise = 1;
+    let training = world.rest();
+    assert_eq!(training.state, TrainingState::Complete);
+    assert_eq!(training.generation(1).unwrap().replayed, Some([0, 1]));
+    let manifest = training.generation(2).unwrap().lesson.unwrap().manifest;
+    assert!(!world.manifests[&manifest].contains(&shard.to_string()));
+}
+
+#[test]
 fn a_training_ends_although_a_candidate_or_an_old_champion_is_lost() {
     let mut world = Loop::new(spec(Order::Lockstep(0), 4), 10);
     let training = world.until(|it| it.digest(2).is_some());

@@ -184,6 +184,7 @@ impl Machine {
     ) -> Result<(), Refusal> {
         let catalog = Arc::clone(&self.facts.catalog);
         let now = self.facts.now;
+        let format = self.facts.format;
         let generation = self.generation(id, number)?;
         let Some(played) = &mut generation.played else { return Ok(()) };
         let mut shards = played.shards.to_vec();
@@ -195,7 +196,7 @@ impl Machine {
                 continue;
             };
             *(if shard == digest { &mut same } else { &mut other }) += 1;
-            if catalog.lost().contains(shard) {
+            if catalog.is_lost_to_training(*shard, format) {
                 *shard = *digest;
             }
         }

@@ -132,7 +132,7 @@ impl Planner<'_> {
         for (number, generation, played) in window {
             let player = format!("g{}", generation.player);
             for (index, shard) in (0..).zip(played.shards.iter()) {
-                if !self.catalog.lost().contains(shard) {
+                if !self.lacks(*shard) {
                     manifest.push_str(&format!("{shard} g{number} {index} {player}\n"));
                     let opponent = generation.opponent_of(index).map(|it| it.to_string());
                     let both = [&player, opponent.as_ref().unwrap_or(&player)];
