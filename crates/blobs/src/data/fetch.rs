@@ -281,7 +281,7 @@ impl Data {
 
     async fn copy_from_leaver(&self, id: BlobId, leaver: Member) -> Result<(), DataError> {
         let _alone = self.0.locks.take(id).await;
-        if self.0.store.bytes(id).is_none() {
+        if !self.has_whole(id, PageCache::Free).await.unwrap_or(false) {
             self.copy_from(id, vec![leaver], PageCache::Free).await?;
         }
         if let Some(mut last_seen) = self.last_seen() {
