@@ -66,9 +66,12 @@ fn print_store(store: &StoreStatus) {
     let location = store.location.as_deref().unwrap_or_default();
     output::line(&format!("store {location}: {}", store_in_words(store)));
     if let Some(problem) = &store.problem {
-        output::line(&format!(
-            "the store is not up to date, and the leader keeps trying: {problem}"
-        ));
+        let state = if store.backups_continue {
+            "backups continue, but the store has a problem"
+        } else {
+            "the store is not up to date, and the leader keeps trying"
+        };
+        output::line(&format!("{state}: {problem}"));
     }
 }
 

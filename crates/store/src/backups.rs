@@ -147,18 +147,22 @@ impl Bucket {
         let (expired, kept) = complete.split_at(complete.len().saturating_sub(count));
         // Without its manifest a backup no longer counts, so none is ever listed without its state.
         let old_manifests = expired.iter().map(|name| self.backup_path(name, MANIFEST)).collect();
-        self.delete(old_manifests).await?;
+        let manifests_deleted = self.delete(old_manifests).await;
+        let undeleted =
+            if manifests_deleted.is_ok() { Vec::new() } else { self.backups(cluster).await? };
 
         let mut old_states = Vec::new();
         for name in self.names(cluster, STATE).await? {
             // A later state stays even without a manifest: another leader may be completing its backup.
             if let Some(oldest_kept) = kept.first()
                 && name.created < oldest_kept.created
+                && !undeleted.contains(&name)
             {
                 old_states.push(self.backup_path(&name, STATE));
             }
         }
-        self.delete(old_states).await
+        let states_deleted = self.delete(old_states).await;
+        manifests_deleted.and(states_deleted)
     }
 
     /// Those of the blobs that no backup of the cluster needs.

@@ -22,8 +22,9 @@ use bytes::Bytes;
 use futures::stream::BoxStream;
 use futures::{StreamExt as _, TryStreamExt as _};
 use object_store::buffered::BufWriter;
+use object_store::client::HttpError;
 use object_store::path::Path;
-use object_store::{ObjectStore, ObjectStoreExt as _};
+use object_store::{ObjectStore, ObjectStoreExt as _, RetryError};
 use ringrift_spec::data::BlobId;
 use tokio::io::AsyncWriteExt as _;
 use tokio::sync::Semaphore;
@@ -175,15 +176,18 @@ impl Bucket {
         written
     }
 
+    /// Goes on after the refusal of an object, and returns that error at the end.
     async fn delete(&self, paths: Vec<Path>) -> io::Result<()> {
         let mut results = self.objects.delete_stream(futures::stream::iter(paths).map(Ok).boxed());
+        let mut outcome = Ok(());
         while let Some(result) = results.next().await {
             match result {
                 Ok(_) | Err(object_store::Error::NotFound { .. }) => {}
-                Err(error) => return Err(explained(error)),
+                Err(error) if is_outage(&error) => return Err(explained(error)),
+                Err(error) => outcome = Err(explained(error)),
             }
         }
-        Ok(())
+        outcome
     }
 
     /// Fails if a cluster's directory has vanished. Otherwise an unmounted share would look empty, and the disk below it would
@@ -212,6 +216,22 @@ impl Bucket {
 async fn page<T>(request: impl Future<Output = object_store::Result<T>>) -> io::Result<T> {
     let late = |_elapsed| io::Error::other(format!("no reply within {PAGE_TIMEOUT:?}"));
     tokio::time::timeout(PAGE_TIMEOUT, request).await.map_err(late)?.map_err(explained)
+}
+
+/// Whether the store was out of reach or overloaded, rather than refusing the request.
+fn is_outage(error: &object_store::Error) -> bool {
+    let mut next: Option<&(dyn std::error::Error + 'static)> = Some(error);
+    while let Some(cause) = next {
+        if let Some(status) = cause.downcast_ref::<RetryError>().and_then(RetryError::status) {
+            // S3 reports some of its own faults in the body of a reply with status 200.
+            return status.is_server_error() || matches!(status.as_u16(), 200 | 408 | 429);
+        }
+        if cause.is::<HttpError>() {
+            return true;
+        }
+        next = cause.source();
+    }
+    false
 }
 
 /// One line with the root cause, such as a refused connection, which the library's message omits.

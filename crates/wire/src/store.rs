@@ -20,8 +20,11 @@ pub struct StoreStatus {
     pub pending: usize,
     /// The newest complete backup that the leader has seen.
     pub last_backup: Option<StoredBackup>,
-    /// Why the last attempt failed. The leader keeps trying.
+    /// The work that fails, with the reasons. The leader keeps trying.
     pub problem: Option<String>,
+    /// True if there is a problem that holds up neither uploads nor backups, such as a refused deletion. Otherwise absent.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub backups_continue: bool,
     /// The leader's clock, in milliseconds since 1970.
     pub now_ms: u64,
     /// Whether the newest backup is older than twice `--backup-every` plus 30 s.

@@ -84,11 +84,17 @@ pub(super) async fn to_store(client: &Client, json: bool) -> Result<(), Failure>
         // Repeating the request passes it on to a new leader.
         let status: StoreStatus = client.post("/cluster/store/backups", &request).await?;
         if let Some(backup) = status.last_backup.filter(|backup| backup.created_ms >= since) {
+            if status.backups_continue
+                && let Some(problem) = &status.problem
+            {
+                output::note(&format!("the store has a problem: {problem}"));
+            }
             let text =
                 format!("backup {} is in {}", backup.name, status.location.unwrap_or_default());
             return super::say(&backup, &text, json);
         }
-        problems = if status.problem.is_some() { problems + 1 } else { 0 };
+        let is_held_up = status.problem.is_some() && !status.backups_continue;
+        problems = if is_held_up { problems + 1 } else { 0 };
         if problems > PROBLEMS_MAX
             && let Some(problem) = status.problem
         {

@@ -3,6 +3,7 @@
 //! One task uploads, backs up and deletes in turn, so it never deletes a blob that a backup in progress needs.
 
 mod archive;
+mod problems;
 
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -24,6 +25,7 @@ use ringrift_wire::store::{StoreStatus, StoredBackup};
 use tokio::sync::watch;
 
 use self::archive::Archive;
+use self::problems::{Concern, Problems};
 use crate::data::Data;
 use crate::origin;
 
@@ -60,7 +62,7 @@ pub struct Archiver {
     /// A backup of this time or later was asked for.
     requested_ms: AtomicU64,
     last_backup: watch::Sender<Option<BackupName>>,
-    problem: watch::Sender<Option<String>>,
+    problems: Problems,
     leading_since: watch::Sender<Option<Moment>>,
 }
 
@@ -79,7 +81,7 @@ impl Archiver {
             origin: origin::read(data_dir),
             requested_ms: AtomicU64::default(),
             last_backup: watch::Sender::default(),
-            problem: watch::Sender::default(),
+            problems: Problems::default(),
             leading_since: watch::Sender::default(),
         }
     }
@@ -89,6 +91,7 @@ impl Archiver {
         let record = machine.catalog().store();
         let own = self.settings.bucket.as_ref().map(|it| it.location().to_owned());
         let last_backup = self.last_backup.borrow().clone();
+        let problem = self.problem();
         StoreStatus {
             location: own.or_else(|| record.location.clone()),
             cluster_id: machine.cluster_id().to_owned(),
@@ -97,13 +100,23 @@ impl Archiver {
             pending: machine.catalog().unstored(),
             last_backup: last_backup
                 .map(|it| StoredBackup { name: it.to_string(), created_ms: it.created.0 }),
-            problem: self.problem.borrow().clone(),
+            backups_continue: problem.is_some() && !self.is_held_up(),
+            problem,
             now_ms: self.clock.wall().0,
             backup_overdue: self.is_overdue(machine.catalog()),
             lasting: Vec::new(),
             at_risk: None,
             damaged: Vec::new(),
         }
+    }
+
+    fn problem(&self) -> Option<String> {
+        let all = self.problems.all();
+        if all.is_empty() { None } else { Some(clipped(&all.join("; "))) }
+    }
+
+    fn is_held_up(&self) -> bool {
+        self.problems.of(Concern::Progress).is_some()
     }
 
     /// The age of the newest backup, or the time for which this leader has seen none; `None` unless it leads and has a store.
@@ -167,9 +180,10 @@ impl Archiver {
                 async { consensus.leadership().wait_for(|it| !it.is_leader).await.is_ok() };
             tokio::select! {
                 () = self.lead(consensus, data) => {}
+                () = self.report(consensus, data) => {}
                 is_running = deposed => if !is_running { return },
             }
-            self.problem.send_replace(None);
+            self.problems.clear();
             self.leading_since.send_replace(None);
             self.last_backup.send_replace(None);
         }
@@ -177,12 +191,21 @@ impl Archiver {
 
     async fn lead(&self, consensus: &Consensus, data: &Data) {
         let mut schedule = None;
-        let mut health = DutyHealth::new(Duty::Archiver);
         let mut pause = PAUSE;
         loop {
             tokio::time::sleep(pause).await;
             let outcome = self.step(consensus, data, &mut schedule).await;
-            let problem = outcome.err().map(|error| clipped(&format!("{error:#}")));
+            pause = if outcome.is_err() { PAUSE_MAX.min(pause * 2) } else { PAUSE };
+            self.problems.note(Concern::Progress, outcome);
+        }
+    }
+
+    /// Runs beside the steps, since one of them may last for minutes.
+    async fn report(&self, consensus: &Consensus, data: &Data) {
+        let mut health = DutyHealth::new(Duty::Archiver);
+        loop {
+            tokio::time::sleep(PAUSE).await;
+            let problem = self.problem();
             match (&problem, health.is_failing()) {
                 (Some(error), false) => {
                     tracing::warn!(%error, "the store is not up to date; trying again")
@@ -190,9 +213,7 @@ impl Archiver {
                 (None, true) => tracing::info!("the store is up to date again"),
                 (Some(_), true) | (None, false) => {}
             }
-            pause = if problem.is_some() { PAUSE_MAX.min(pause * 2) } else { PAUSE };
             health.update(consensus, data.node_id(), problem.as_deref()).await;
-            self.problem.send_replace(problem);
         }
     }
 
@@ -238,16 +259,15 @@ impl Archiver {
             let (name, stored) = archive.back_up(created, forked).await?;
             self.last_backup.send_replace(Some(name));
             due.backup = now.saturating_add(period);
-            archive
-                .clean_up(stored, self.settings.backups_kept)
-                .await
-                .context("cannot delete expired objects")?;
+            let cleaned = archive.clean_up(stored, self.settings.backups_kept).await;
+            self.problems.note(Concern::Deletion, cleaned.context("cannot delete expired objects"));
         } else if now >= due.search {
             let begun = self.clock.monotonic();
             let round = archive.next_round().await?;
-            due.search =
-                self.clock.monotonic() + (self.clock.monotonic() - begun) * SEARCH_PAUSE_FACTOR;
+            let searched = self.clock.monotonic();
+            // After a failure the search stays due, since a step without work would end the problem.
             archive.upload(&round).await?;
+            due.search = searched + (searched - begun) * SEARCH_PAUSE_FACTOR;
         }
         Ok(())
     }

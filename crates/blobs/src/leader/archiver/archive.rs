@@ -170,8 +170,9 @@ impl Archive<'_> {
         Ok((name, stored))
     }
 
+    /// An object that cannot be deleted does not keep the others.
     pub(super) async fn clean_up(&self, stored: Listing, backups_kept: usize) -> Result<()> {
-        self.bucket.expire(&self.cluster, backups_kept).await?;
+        let mut outcome = self.bucket.expire(&self.cluster, backups_kept).await;
         let forgotten = archiving::forgotten(&self.catalog(), stored.into_keys());
         let unneeded = self.bucket.unneeded(&self.cluster, forgotten).await?;
         for blobs in unneeded.chunks(limits::BATCH_ITEMS_MAX) {
@@ -179,8 +180,9 @@ impl Archive<'_> {
             let blobs = archiving::forgotten(&self.catalog(), blobs.iter().copied());
             // A deposed leader cannot commit this, and so does not delete by its outdated catalog.
             self.record(blobs.clone(), false).await?;
-            self.bucket.delete_blobs(&self.cluster, &blobs).await?;
+            let deleted = self.bucket.delete_blobs(&self.cluster, &blobs).await;
+            outcome = outcome.and(deleted);
         }
-        Ok(())
+        Ok(outcome?)
     }
 }

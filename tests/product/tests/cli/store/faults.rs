@@ -1,0 +1,80 @@
+//! Stores that refuse requests, or fail for a while.
+
+use super::*;
+
+/// The server of `s3.py`.
+struct FaultyStore {
+    program: Program,
+    dir: PathBuf,
+    /// The environment of an agent that uses it.
+    variables: String,
+}
+
+impl FaultyStore {
+    /// `tls` is empty, or has the files of a certificate and its key.
+    async fn start(dir: &Path, tls: &str) -> Self {
+        fs::write(dir.join("s3.py"), include_str!("s3.py")).unwrap();
+        fs::write(dir.join("faults"), "").unwrap();
+        let program = isolated(dir, "s3", "", Path::new("python3"), &format!("s3.py {tls}"));
+        let look = || async {
+            let log = fs::read_to_string(&program.log).unwrap();
+            let line = log.strip_prefix("port ").and_then(|rest| rest.split_once('\n'));
+            line.map(|(port, _)| Some(port.to_owned())).ok_or(log.clone())
+        };
+        let port = wait_for("the store listens", LIMIT, look).await.unwrap();
+        let scheme = if tls.is_empty() { "http" } else { "https" };
+        let url = format!("{scheme}://127.0.0.1:{port}");
+        let variables = format!(
+            "{CREDENTIALS} AWS_ENDPOINT_URL={url} AWS_METADATA_ENDPOINT={url} AWS_ALLOW_HTTP=true \
+             RINGRIFT_STORE=s3://fleet/lab"
+        );
+        Self { program, dir: dir.to_owned(), variables }
+    }
+
+    async fn agent(&self, name: &str, flags: &str) -> StoreNode {
+        StoreNode::start(&self.dir, name, &self.variables, flags).await
+    }
+
+    /// Replaces the faults. Each line has a status and a pattern.
+    fn fail(&self, faults: &str) {
+        fs::write(self.dir.join("faults.new"), faults).unwrap();
+        fs::rename(self.dir.join("faults.new"), self.dir.join("faults")).unwrap();
+    }
+
+    /// Counts the lines `STATUS KIND KEY` of its log that begin and end in this way.
+    fn count(&self, start: &str, end: &str) -> usize {
+        let log = fs::read_to_string(&self.program.log).unwrap();
+        log.lines().filter(|line| line.starts_with(start) && line.ends_with(end)).count()
+    }
+
+    async fn gets(&self, count: usize, start: &str, end: &str) {
+        until(&format!("{count} times {start} {end}"), || self.count(start, end) >= count).await;
+    }
+}
+
+async fn until(condition: &str, holds: impl Fn() -> bool) {
+    wait_for(condition, LIMIT, || async { Ok(holds().then_some(())) }).await.unwrap();
+}
+
+#[tokio::test]
+async fn a_refused_deletion_stays_reported_and_keeps_no_other_object() {
+    let dir = tempfile::tempdir().unwrap();
+    let store = FaultyStore::start(dir.path(), "").await;
+    let node = store.agent("a", "--backups-kept 1").await;
+    let first = json(&typed(&node.http, "cluster backup --store --json").await)["name"].take();
+    let first = first.as_str().unwrap().replace('/', "/backups/");
+    store.fail(&format!("403 delete lab/{first}.json"));
+    for _ in 0..3 {
+        node.run("cluster backup --store").await;
+        node.shows("status", "backups continue, but the store has a problem: cannot delete").await;
+    }
+    node.shows("doctor --no-tasks", "cannot read or delete").await;
+    store.gets(2, "200 delete", ".backup").await;
+    assert_eq!(store.count(&format!("200 delete lab/{first}"), ""), 0);
+    node.logs("not up to date").await;
+    assert!(!node.log().contains("up to date again"), "{}", node.log());
+
+    store.fail("");
+    node.run("cluster backup --store").await;
+    node.logs("up to date again").await;
+}
