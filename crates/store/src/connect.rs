@@ -8,12 +8,14 @@ use object_store::aws::AmazonS3Builder;
 use object_store::azure::MicrosoftAzureBuilder;
 use object_store::gcp::GoogleCloudStorageBuilder;
 use object_store::local::LocalFileSystem;
+use object_store::multipart::MultipartStore;
 use object_store::path::Path;
 use object_store::{ObjectStore, ObjectStoreScheme, RetryConfig};
 use reqwest::Url;
 use tokio::sync::Semaphore;
 
 use super::transport::Connector;
+use super::upload::Outages;
 use super::{Bucket, IN_TRANSIT_MIB_MAX};
 
 /// The library retries only a few times, since callers report a failure and then try again.
@@ -49,10 +51,11 @@ impl Bucket {
         macro_rules! client {
             ($builder:ty) => {{
                 let builder = <$builder>::from_env().with_url(location).with_retry(retry);
-                Arc::new(builder.with_http_connector(Connector).build()?)
+                let client = Arc::new(builder.with_http_connector(Connector).build()?);
+                (Arc::clone(&client) as Arc<dyn ObjectStore>, client as Arc<dyn MultipartStore>)
             }};
         }
-        let objects: Arc<dyn ObjectStore> = match scheme {
+        let (objects, multipart) = match scheme {
             _ if url.port().is_some() => return Err(FORMS.into()),
             ObjectStoreScheme::AmazonS3 => client!(AmazonS3Builder),
             ObjectStoreScheme::GoogleCloudStorage => client!(GoogleCloudStorageBuilder),
@@ -65,8 +68,10 @@ impl Bucket {
         Ok(Self {
             location: location.trim_end_matches('/').to_owned(),
             objects,
+            multipart: Some(multipart),
             prefix,
             directory: None,
+            outages: Outages::default(),
             uplink: Arc::new(Semaphore::new(IN_TRANSIT_MIB_MAX)),
         })
     }
@@ -82,8 +87,10 @@ impl Bucket {
         Ok(Self {
             location: directory.display().to_string(),
             objects: Arc::new(LocalFileSystem::new().with_fsync(true)),
+            multipart: None,
             prefix: Path::from_absolute_path(&directory)?,
             directory: Some(directory),
+            outages: Outages::default(),
             uplink: Arc::new(Semaphore::new(IN_TRANSIT_MIB_MAX)),
         })
     }

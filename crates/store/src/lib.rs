@@ -10,6 +10,7 @@ mod backups;
 mod connect;
 pub mod lineage;
 mod transport;
+mod upload;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -23,6 +24,7 @@ use futures::stream::BoxStream;
 use futures::{StreamExt as _, TryStreamExt as _};
 use object_store::buffered::BufWriter;
 use object_store::client::HttpError;
+use object_store::multipart::MultipartStore;
 use object_store::path::Path;
 use object_store::{ObjectStore, ObjectStoreExt as _, RetryError};
 use ringrift_spec::data::BlobId;
@@ -49,11 +51,14 @@ pub type Content = BoxStream<'static, io::Result<Bytes>>;
 pub struct Bucket {
     location: String,
     objects: Arc<dyn ObjectStore>,
+    /// The same client, unless the store is a directory.
+    multipart: Option<Arc<dyn MultipartStore>>,
     prefix: Path,
     /// Set for a store in the file system.
     directory: Option<PathBuf>,
     /// A permit for each mebibyte in transit.
     uplink: Arc<Semaphore>,
+    outages: upload::Outages,
 }
 
 impl fmt::Debug for Bucket {
@@ -161,6 +166,9 @@ impl Bucket {
             self.uplink.acquire_many(in_transit.try_into().map_err(io::Error::other)?).await;
         let part =
             usize::try_from(PART_BYTES_MIN.max(bytes / PARTS_MAX)).map_err(io::Error::other)?;
+        if let Some(store) = &self.multipart {
+            return self.upload(Arc::clone(store), path, part, content).await;
+        }
         let mut writer = BufWriter::with_capacity(Arc::clone(&self.objects), path, part)
             .with_max_concurrency(PARTS_AT_ONCE_MAX);
         let writing = async {

@@ -54,10 +54,30 @@ impl Data {
     /// Puts a blob into this agent's store. Returns whether it is there within some seconds; the upload goes on.
     pub fn upload(&self, id: BlobId) -> BoxFuture<'_, Result<bool, DataError>> {
         Box::pin(async move {
-            timeout(SYNC_WAIT, self.upload_in_turn(id))
+            timeout(SYNC_WAIT, self.upload_unless_cut_off(id))
                 .await
                 .map_or(Ok(false), |done| done.map(|()| true))
         })
+    }
+
+    /// Parts are tried for minutes. Meanwhile the leader may reach the store, or else it reports the outage.
+    async fn upload_unless_cut_off(&self, id: BlobId) -> Result<(), DataError> {
+        let is_leader = self
+            .connections()
+            .consensus
+            .as_ref()
+            .is_some_and(|consensus| consensus.leadership().borrow().is_leader);
+        let cut_off = async {
+            match &self.0.bucket {
+                Some(bucket) if !is_leader => bucket.wait_for_outage().await,
+                Some(_) | None => std::future::pending().await,
+            }
+        };
+        tokio::select! {
+            biased;
+            () = cut_off => Err(DataError::Refused(format!("{} cannot reach the store", self.node_id()))),
+            outcome = self.upload_in_turn(id) => outcome,
+        }
     }
 
     async fn upload_in_turn(&self, id: BlobId) -> Result<(), DataError> {
@@ -156,7 +176,7 @@ impl Data {
     /// Gets a blob of this node into the store and its record: by an upload from here if possible, or else through the leader.
     pub(super) fn bring_to_store(&self, id: BlobId) -> BoxFuture<'_, Result<(), DataError>> {
         Box::pin(async move {
-            let own = self.upload_in_turn(id).await;
+            let own = self.upload_unless_cut_off(id).await;
             match self.other_leader().await? {
                 Some(leader) => self.ask_until_done(&leader, id, "store").await,
                 None => own,

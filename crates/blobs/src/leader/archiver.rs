@@ -111,12 +111,17 @@ impl Archiver {
     }
 
     fn problem(&self) -> Option<String> {
-        let all = self.problems.all();
+        let mut all = Vec::from_iter(self.outage());
+        all.extend(self.problems.all());
         if all.is_empty() { None } else { Some(clipped(&all.join("; "))) }
     }
 
     fn is_held_up(&self) -> bool {
-        self.problems.of(Concern::Progress).is_some()
+        self.outage().is_some() || self.problems.of(Concern::Progress).is_some()
+    }
+
+    fn outage(&self) -> Option<String> {
+        self.settings.bucket.as_ref().and_then(Bucket::outage)
     }
 
     /// The age of the newest backup, or the time for which this leader has seen none; `None` unless it leads and has a store.

@@ -56,6 +56,16 @@ async fn until(condition: &str, holds: impl Fn() -> bool) {
     wait_for(condition, LIMIT, || async { Ok(holds().then_some(())) }).await.unwrap();
 }
 
+impl StoreNode {
+    /// Stores a file under a name, and returns the digits of its digest.
+    async fn put_named(&self, name: &str, content: &[u8]) -> String {
+        let file = self.disk.with_file_name(name);
+        fs::write(&file, content).unwrap();
+        let printed = self.run(&format!("data put --name {name} {}", file.display())).await;
+        printed.split_once("blake3:").unwrap().1[..64].to_owned()
+    }
+}
+
 #[tokio::test]
 async fn a_refused_deletion_stays_reported_and_keeps_no_other_object() {
     let dir = tempfile::tempdir().unwrap();
@@ -77,4 +87,30 @@ async fn a_refused_deletion_stays_reported_and_keeps_no_other_object() {
     store.fail("");
     node.run("cluster backup --store").await;
     node.logs("up to date again").await;
+}
+
+#[tokio::test]
+async fn an_outage_is_reported_while_a_part_is_tried_and_the_upload_goes_on() {
+    let dir = tempfile::tempdir().unwrap();
+    let store = FaultyStore::start(dir.path(), "").await;
+    store.fail("503 part2");
+    let node = store.agent("a", "").await;
+    node.put_named("model", &large()).await;
+    node.shows("status", "503 Service Unavailable").await;
+    store.fail("");
+    store.gets(1, "200 complete", "").await;
+    assert_eq!(store.count("200 part1", ""), 1);
+}
+
+#[tokio::test]
+async fn an_abandoned_upload_is_aborted_once_the_store_replies() {
+    let dir = tempfile::tempdir().unwrap();
+    let store = FaultyStore::start(dir.path(), "").await;
+    store.fail("403 part2\n503 abort");
+    let node = store.agent("a", "").await;
+    node.put_named("model", &large()).await;
+    store.gets(5, "503 abort", "").await;
+    store.fail("");
+    store.gets(1, "200 complete", "").await;
+    store.gets(store.count("200 begin", "") - 1, "200 abort", "").await;
 }
