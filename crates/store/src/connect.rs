@@ -49,17 +49,21 @@ impl Bucket {
             ..RetryConfig::default()
         };
         macro_rules! client {
-            ($builder:ty) => {{
+            ($builder:ty, $connector:expr) => {{
                 let builder = <$builder>::from_env().with_url(location).with_retry(retry);
-                let client = Arc::new(builder.with_http_connector(Connector).build()?);
+                let client = Arc::new(builder.with_http_connector($connector).build()?);
                 (Arc::clone(&client) as Arc<dyn ObjectStore>, client as Arc<dyn MultipartStore>)
             }};
         }
         let (objects, multipart) = match scheme {
             _ if url.port().is_some() => return Err(FORMS.into()),
-            ObjectStoreScheme::AmazonS3 => client!(AmazonS3Builder),
-            ObjectStoreScheme::GoogleCloudStorage => client!(GoogleCloudStorageBuilder),
-            ObjectStoreScheme::MicrosoftAzure => client!(MicrosoftAzureBuilder),
+            ObjectStoreScheme::AmazonS3 => client!(AmazonS3Builder, Connector::for_s3()?),
+            ObjectStoreScheme::GoogleCloudStorage => {
+                client!(GoogleCloudStorageBuilder, Connector::default())
+            }
+            ObjectStoreScheme::MicrosoftAzure => {
+                client!(MicrosoftAzureBuilder, Connector::default())
+            }
             ObjectStoreScheme::Local => {
                 return Self::in_directory(&url.to_file_path().map_err(|()| FORMS)?);
             }

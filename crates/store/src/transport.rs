@@ -26,12 +26,32 @@ const STALL_TIMEOUT: Duration = Duration::from_secs(180);
 const PIECE_BYTES: usize = 64 << 10;
 
 /// Adds Mozilla's roots, since the image has none.
-#[derive(Debug)]
-pub(super) struct Connector;
+#[derive(Debug, Default)]
+pub(super) struct Connector {
+    /// Further roots, in PEM.
+    bundle: Vec<u8>,
+}
+
+impl Connector {
+    /// Also trusts the certificates in the file that `AWS_CA_BUNDLE` names, which the library ignores.
+    pub(super) fn for_s3() -> Result<Self, String> {
+        let Some(path) = std::env::var_os("AWS_CA_BUNDLE").filter(|path| !path.is_empty()) else {
+            return Ok(Self::default());
+        };
+        let refusal = |cause: &str| {
+            format!("AWS_CA_BUNDLE is {path:?}: {cause}; name a file with certificates in PEM")
+        };
+        let bundle = std::fs::read(&path).map_err(|error| refusal(&error.to_string()))?;
+        if Certificate::from_pem_bundle(&bundle).unwrap_or_default().is_empty() {
+            return Err(refusal("it has no certificate"));
+        }
+        Ok(Self { bundle })
+    }
+}
 
 impl HttpConnector for Connector {
     fn connect(&self, options: &ClientOptions) -> object_store::Result<HttpClient> {
-        Transport::new(options, STALL_TIMEOUT).map(HttpClient::new)
+        Transport::new(options, &self.bundle, STALL_TIMEOUT).map(HttpClient::new)
     }
 }
 
@@ -43,16 +63,22 @@ struct Transport {
 }
 
 impl Transport {
-    fn new(options: &ClientOptions, stall_timeout: Duration) -> object_store::Result<Self> {
+    fn new(
+        options: &ClientOptions,
+        bundle: &[u8],
+        stall_timeout: Duration,
+    ) -> object_store::Result<Self> {
         let _installed_before = rustls::crypto::ring::default_provider().install_default();
         let mut options = options.clone().with_timeout_disabled().with_read_timeout(stall_timeout);
         for root in TLS_SERVER_ROOT_CERTS {
             options = options.with_root_certificate(object_store::Certificate::from_der(root)?);
         }
+        for root in object_store::Certificate::from_pem_bundle(bundle)? {
+            options = options.with_root_certificate(root);
+        }
         let usual = ReqwestConnector::default().connect(&options)?;
-        let uploader = uploader(&options).map_err(|error| object_store::Error::Generic {
-            store: "HTTP client",
-            source: error.into(),
+        let uploader = uploader(&options, bundle).map_err(|error| {
+            object_store::Error::Generic { store: "HTTP client", source: error.into() }
         })?;
         Ok(Self { usual, uploader, stall_timeout })
     }
@@ -108,7 +134,7 @@ fn in_pieces(mut body: HttpRequestBody, progress: Arc<Notify>) -> reqwest::Body 
 }
 
 /// A client with those of the user's options that decide where it connects and whom it trusts.
-fn uploader(options: &ClientOptions) -> reqwest::Result<reqwest::Client> {
+fn uploader(options: &ClientOptions, bundle: &[u8]) -> reqwest::Result<reqwest::Client> {
     let value = |key| options.get_config_value(&key);
     let is_on = |key| {
         value(key).is_some_and(|it| {
@@ -131,7 +157,8 @@ fn uploader(options: &ClientOptions) -> reqwest::Result<reqwest::Client> {
         client = client.proxy(Proxy::all(url)?.no_proxy(excluded));
         roots.extend(value(Key::ProxyCaCertificate).map(|it| Certificate::from_pem(it.as_bytes())));
     }
-    let roots = roots.into_iter().collect::<Result<Vec<_>, _>>()?;
+    let mut roots = roots.into_iter().collect::<Result<Vec<_>, _>>()?;
+    roots.extend(Certificate::from_pem_bundle(bundle)?);
     if is_on(Key::NoSystemCertificates) {
         client.tls_certs_only(roots).build()
     } else {
@@ -176,7 +203,7 @@ mod tests {
             .with_proxy_excludes("127.0.0.1");
         let request =
             hyper::Request::put(format!("http://{address}/")).body(vec![0; MIB << 20].into());
-        let reply = Transport::new(&options, TIMEOUT).unwrap().call(request.unwrap()).await;
+        let reply = Transport::new(&options, &[], TIMEOUT).unwrap().call(request.unwrap()).await;
         reply.map(|it| it.status().as_u16()).map_err(|it| it.kind())
     }
 

@@ -114,3 +114,23 @@ async fn an_abandoned_upload_is_aborted_once_the_store_replies() {
     store.gets(1, "200 complete", "").await;
     store.gets(store.count("200 begin", "") - 1, "200 abort", "").await;
 }
+
+#[tokio::test]
+async fn a_private_authority_is_trusted_through_aws_ca_bundle() {
+    let dir = tempfile::tempdir().unwrap();
+    let request = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=store \
+                   -addext subjectAltName=IP:127.0.0.1 -addext basicConstraints=critical,CA:FALSE \
+                   -keyout key.pem -out certificate.pem";
+    let mut openssl = Command::new("openssl");
+    let made = openssl.args(request.split(' ')).current_dir(dir.path()).output().await.unwrap();
+    assert!(made.status.success(), "{made:?}");
+    let store = FaultyStore::start(dir.path(), "certificate.pem key.pem").await;
+    let trusting = |file: &str| format!("{} AWS_CA_BUNDLE={file}", store.variables);
+
+    let node = StoreNode::start(dir.path(), "a", &trusting("certificate.pem"), "").await;
+    node.put_named("model", &large()).await;
+    node.run("cluster backup --store").await;
+    let ports = free_ports().unwrap();
+    let mistaken = StoreNode::launch(dir.path(), "b", &trusting("key.pem"), "", ports);
+    mistaken.logs("it has no certificate").await;
+}
