@@ -80,9 +80,20 @@ async fn of_machine(flags: Vec<OsString>, computes: bool) -> Vec<Finding> {
 
 async fn store(config: &Config) -> Option<Finding> {
     let bucket = config.store.bucket.as_ref()?;
-    Some(match bucket.clusters().await {
-        Ok(_) => Topic::Store.ok(format!("{} can be listed", bucket.location())),
-        Err(error) => Topic::Store.failed(format!("cannot list {}: {error}", bucket.location()), "check that the bucket exists, and the credentials, region and endpoint in the environment"),
+    let location = bucket.location();
+    if let Err(error) = bucket.clusters().await {
+        return Some(Topic::Store.failed(
+            format!("cannot list {location}: {error}"),
+            "check that the bucket exists, and the credentials, region and endpoint in the environment",
+        ));
+    }
+    let name = format!("{}-{}", Clock::start().wall().0, std::process::id());
+    Some(match bucket.check_prefix(&name).await {
+        Ok(()) => Topic::Store.ok(format!("can list, write, read and delete in {location}")),
+        Err(failure) => Topic::Store.failed(
+            format!("cannot {} a test object in {location}: {}", failure.access, failure.error),
+            "allow these credentials to list, write, read and delete below that prefix",
+        ),
     })
 }
 

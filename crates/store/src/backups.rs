@@ -5,13 +5,14 @@ use std::time::{Duration, UNIX_EPOCH};
 use std::{fmt, io};
 
 use futures::StreamExt as _;
+use object_store::ObjectStoreExt as _;
 use object_store::path::Path;
 use ringrift_spec::data::BlobId;
 use ringrift_spec::time::Moment;
 use serde::{Deserialize, Serialize};
 
 use super::lineage::{self, History};
-use super::{Bucket, Content};
+use super::{Bucket, Content, page};
 
 const BACKUPS: &str = "backups";
 const STATE: &str = "backup";
@@ -109,6 +110,11 @@ impl Bucket {
     /// The replicated state of a backup.
     pub async fn state(&self, name: &BackupName) -> io::Result<Content> {
         self.get(&self.backup_path(name, STATE)).await
+    }
+
+    /// Whether the store shows the state of a backup. That takes the right to read, and downloads no byte of it.
+    pub async fn has_state(&self, name: &BackupName) -> bool {
+        page(self.objects.head(&self.backup_path(name, STATE))).await.is_ok()
     }
 
     async fn manifest(&self, name: &BackupName) -> io::Result<Manifest> {

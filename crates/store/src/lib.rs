@@ -4,9 +4,11 @@
 //! CLUSTER/blobs/3f9c...          the bytes of a blob
 //! CLUSTER/backups/TIME.backup    the replicated state
 //! CLUSTER/backups/TIME.json      its manifest, written last and deleted first
+//! CLUSTER/check-NODE             exists while the leader tests its rights
 //! ```
 
 mod backups;
+mod check;
 mod connect;
 pub mod lineage;
 mod transport;
@@ -20,6 +22,7 @@ use std::{fmt, io};
 
 pub use backups::{BackupName, Chosen, Manifest};
 use bytes::Bytes;
+pub use check::{Access, AccessError};
 use futures::stream::BoxStream;
 use futures::{StreamExt as _, TryStreamExt as _};
 use object_store::buffered::BufWriter;

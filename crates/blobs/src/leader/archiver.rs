@@ -24,7 +24,7 @@ use ringrift_system::clock::Clock;
 use ringrift_wire::store::{StoreStatus, StoredBackup};
 use tokio::sync::watch;
 
-use self::archive::Archive;
+use self::archive::{Archive, lacking_right};
 use self::problems::{Concern, Problems};
 use crate::data::Data;
 use crate::origin;
@@ -232,8 +232,7 @@ impl Archiver {
         let now = self.clock.monotonic();
         let period = self.settings.backup_period;
         if schedule.as_ref().is_none_or(|due| now >= due.probe) {
-            archive.open().await?;
-            self.last_backup.send_replace(archive.bucket.backups(&archive.cluster).await?.pop());
+            self.probe(&archive, schedule.is_none()).await?;
             if let Some(due) = schedule {
                 due.probe = now + PROBE_PERIOD;
             }
@@ -262,6 +261,8 @@ impl Archiver {
                 _ => archive.bucket.forked(&archive.cluster).await?.unwrap_or(created),
             };
             let (name, stored) = archive.back_up(created, forked).await?;
+            // First, so that the caller who waits for the backup learns whether it can be read.
+            self.check_rights(&archive).await;
             self.last_backup.send_replace(Some(name));
             due.backup = now.saturating_add(period);
             let cleaned = archive.clean_up(stored, self.settings.backups_kept).await;
@@ -275,6 +276,26 @@ impl Archiver {
             due.search = searched + (searched - begun) * SEARCH_PAUSE_FACTOR;
         }
         Ok(())
+    }
+
+    /// Finds the newest backup. A write costs more than a look, so it checks the rights only if they are in doubt.
+    async fn probe(&self, archive: &Archive<'_>, is_first: bool) -> Result<()> {
+        archive.open().await?;
+        let newest = archive.bucket.backups(&archive.cluster).await?.pop();
+        let is_readable = match &newest {
+            Some(name) => archive.bucket.has_state(name).await,
+            None => true,
+        };
+        if is_first || !is_readable || self.problems.of(Concern::Rights).is_some() {
+            self.check_rights(archive).await;
+        }
+        self.last_backup.send_replace(newest);
+        Ok(())
+    }
+
+    async fn check_rights(&self, archive: &Archive<'_>) {
+        let outcome = archive.check_rights().await;
+        self.problems.note(Concern::Rights, outcome.map_err(lacking_right));
     }
 
     /// Records this leader's store in the log; `None` if there is no work for it.

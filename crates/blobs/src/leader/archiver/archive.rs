@@ -3,14 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result, anyhow, ensure};
 use futures::{StreamExt as _, TryStreamExt as _};
 use ringrift_cluster::blobs::archiving::{self, Listing, Round};
 use ringrift_consensus::{Consensus, aside};
 use ringrift_core::data::{BlobId, Catalog, DataChange};
 use ringrift_core::limits;
 use ringrift_core::time::Moment;
-use ringrift_store::{BackupName, Bucket, Manifest};
+use ringrift_store::{AccessError, BackupName, Bucket, Manifest};
 
 use crate::backup;
 use crate::data::{Data, DataError};
@@ -32,6 +32,10 @@ pub(super) struct Archive<'a> {
     pub(super) data: &'a Data,
 }
 
+pub(super) fn lacking_right(AccessError { access, error }: AccessError) -> anyhow::Error {
+    anyhow!("cannot {access} a test object, which the credentials must allow: {error}")
+}
+
 impl Archive<'_> {
     fn catalog(&self) -> Arc<Catalog> {
         self.consensus.read(|machine| Arc::clone(machine.catalog()))
@@ -49,6 +53,11 @@ impl Archive<'_> {
             }
         }
         Ok(self.bucket.require(&self.cluster).await?)
+    }
+
+    /// Writes, reads and deletes a test object.
+    pub(super) async fn check_rights(&self) -> Result<(), AccessError> {
+        self.bucket.check_cluster(&self.cluster, &self.data.node_id().to_string()).await
     }
 
     async fn record(&self, blobs: Vec<BlobId>, is_stored: bool) -> Result<()> {

@@ -10,6 +10,8 @@ use anyhow::Result;
 pub(super) enum Concern {
     /// Uploads and backups. They continue when any other kind fails.
     Progress,
+    /// Writing, reading and deleting a test object.
+    Rights,
     Deletion,
 }
 

@@ -134,3 +134,40 @@ async fn a_private_authority_is_trusted_through_aws_ca_bundle() {
     let mistaken = StoreNode::launch(dir.path(), "b", &trusting("key.pem"), "", ports);
     mistaken.logs("it has no certificate").await;
 }
+
+#[tokio::test]
+async fn doctor_names_the_right_that_a_machine_lacks() {
+    let dir = tempfile::tempdir().unwrap();
+    let store = FaultyStore::start(dir.path(), "").await;
+    let cli = Binaries::locate(None).unwrap().cli();
+    for (name, fault, expected) in [
+        ("all", "", "can list, write, read and delete"),
+        ("list", "403 list", "cannot list"),
+        ("write", "403 put", "cannot write a test object"),
+        ("read", "403 get", "cannot read a test object"),
+        ("delete", "403 delete", "cannot delete a test object"),
+    ] {
+        store.fail(fault);
+        let flags = "doctor --local --no-tasks -- --data-dir data --listen 127.0.0.1:0 --swim-port 0 --raft-port 0";
+        let doctor = isolated(dir.path(), name, &store.variables, &cli, flags);
+        let printed = || fs::read_to_string(&doctor.log).unwrap();
+        until("doctor has ended", || printed().contains(" passed, ")).await;
+        assert!(printed().contains(expected), "{}", printed());
+    }
+    assert_eq!(store.count("200 put", ""), store.count("200 delete", "") + 1);
+}
+
+#[tokio::test]
+async fn a_cluster_reports_a_store_that_it_cannot_read() {
+    let dir = tempfile::tempdir().unwrap();
+    let store = FaultyStore::start(dir.path(), "").await;
+    let node = store.agent("a", "").await;
+    node.run("cluster backup --store").await;
+    store.fail("403 get|head");
+    let taken = typed(&node.http, "cluster backup --store").await;
+    assert!(String::from_utf8_lossy(&taken.stderr).contains("cannot read"), "{taken:?}");
+    assert!(text(&typed(&node.http, "doctor --no-tasks").await).contains("cannot read or delete"));
+    store.fail("");
+    node.run("cluster backup --store").await;
+    assert!(!node.run("status").await.contains("cannot read"));
+}
