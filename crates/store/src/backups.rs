@@ -12,7 +12,7 @@ use ringrift_spec::time::Moment;
 use serde::{Deserialize, Serialize};
 
 use super::lineage::{self, History};
-use super::{Bucket, Content, page};
+use super::{Bucket, Content, KnownManifests, page};
 
 const BACKUPS: &str = "backups";
 const STATE: &str = "backup";
@@ -138,12 +138,21 @@ impl Bucket {
     }
 
     /// The value of [`Manifest::forked`] that the cluster's backups pass on to the next one.
-    pub async fn forked(&self, cluster: &str) -> io::Result<Option<Moment>> {
+    pub async fn forked(
+        &self,
+        cluster: &str,
+        known: &mut KnownManifests,
+    ) -> io::Result<Option<Moment>> {
         let names = self.backups(cluster).await?;
         match self.history(&names).await {
             // A damaged manifest must not prevent the next backup. The earliest time makes a restore ask.
             Err(error) if error.kind() == io::ErrorKind::InvalidData => Ok(Some(Moment(0))),
-            history => Ok(history?.map(|it| it.forked)),
+            Err(error) => Err(error),
+            Ok(None) => Ok(None),
+            Ok(Some(History { name, manifest, forked })) => {
+                known.add(name.created, &manifest.blobs);
+                Ok(Some(forked))
+            }
         }
     }
 
@@ -172,11 +181,20 @@ impl Bucket {
     }
 
     /// Those of the blobs that no backup of the cluster needs.
-    pub async fn unneeded(&self, cluster: &str, mut blobs: Vec<BlobId>) -> io::Result<Vec<BlobId>> {
-        for name in self.backups(cluster).await? {
-            if !blobs.is_empty() {
-                let needed = self.manifest(&name).await?.blobs;
-                blobs.retain(|id| !needed.contains(id));
+    pub async fn unneeded(
+        &self,
+        cluster: &str,
+        mut blobs: Vec<BlobId>,
+        known: &mut KnownManifests,
+    ) -> io::Result<Vec<BlobId>> {
+        let names = self.backups(cluster).await?;
+        known.retain(&names.iter().map(|name| name.created).collect());
+        blobs.retain(|id| !known.needs(*id));
+        for name in names {
+            if !blobs.is_empty() && !known.has(name.created) {
+                let manifest = self.manifest(&name).await?;
+                known.add(name.created, &manifest.blobs);
+                blobs.retain(|id| !known.needs(*id));
             }
         }
         Ok(blobs)
@@ -264,9 +282,10 @@ mod tests {
         let bucket = Bucket::open(directory.path().to_str().unwrap()).unwrap();
         let first = write(&bucket, &["c"], 1, A).await;
         let second = write(&bucket, &["c"], 2, B).await;
+        let mut known = KnownManifests::default();
         for (kept, unneeded) in [(2, vec![]), (1, vec![A])] {
             bucket.expire("c", kept).await.unwrap();
-            assert_eq!(bucket.unneeded("c", vec![A, B]).await.unwrap(), unneeded);
+            assert_eq!(bucket.unneeded("c", vec![A, B], &mut known).await.unwrap(), unneeded);
             assert_eq!(bucket.state(&first).await.is_ok(), kept == 2);
         }
         let broken = content().chain(futures::stream::iter([Err(io::Error::other("gone"))]));

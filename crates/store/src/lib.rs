@@ -11,6 +11,7 @@ mod backups;
 mod check;
 mod connect;
 pub mod lineage;
+mod manifests;
 mod transport;
 mod upload;
 
@@ -25,6 +26,7 @@ use bytes::Bytes;
 pub use check::{Access, AccessError};
 use futures::stream::BoxStream;
 use futures::{StreamExt as _, TryStreamExt as _};
+pub use manifests::KnownManifests;
 use object_store::buffered::BufWriter;
 use object_store::client::HttpError;
 use object_store::multipart::MultipartStore;

@@ -24,7 +24,7 @@ use ringrift_system::clock::Clock;
 use ringrift_wire::store::{StoreStatus, StoredBackup};
 use tokio::sync::watch;
 
-use self::archive::{Archive, lacking_right};
+use self::archive::{Archive, Memory, lacking_right};
 use self::problems::{Concern, Problems};
 use crate::data::Data;
 use crate::origin;
@@ -196,10 +196,11 @@ impl Archiver {
 
     async fn lead(&self, consensus: &Consensus, data: &Data) {
         let mut schedule = None;
+        let mut memory = Memory::default();
         let mut pause = PAUSE;
         loop {
             tokio::time::sleep(pause).await;
-            let outcome = self.step(consensus, data, &mut schedule).await;
+            let outcome = self.step(consensus, data, &mut schedule, &mut memory).await;
             pause = if outcome.is_err() { PAUSE_MAX.min(pause * 2) } else { PAUSE };
             self.problems.note(Concern::Progress, outcome);
         }
@@ -227,6 +228,7 @@ impl Archiver {
         consensus: &Consensus,
         data: &Data,
         schedule: &mut Option<Schedule>,
+        memory: &mut Memory,
     ) -> Result<()> {
         let Some(archive) = self.archive(consensus, data).await? else { return Ok(()) };
         let now = self.clock.monotonic();
@@ -258,14 +260,20 @@ impl Archiver {
             let forked = match &self.origin {
                 Some((cluster, forked)) if *cluster == archive.cluster => *forked,
                 _ if archive.ancestors().is_empty() => Moment(0),
-                _ => archive.bucket.forked(&archive.cluster).await?.unwrap_or(created),
+                _ => {
+                    if memory.forked.is_none() {
+                        memory.forked =
+                            archive.bucket.forked(&archive.cluster, &mut memory.manifests).await?;
+                    }
+                    memory.forked.unwrap_or(created)
+                }
             };
-            let (name, stored) = archive.back_up(created, forked).await?;
+            let (name, stored) = archive.back_up(created, forked, memory).await?;
             // First, so that the caller who waits for the backup learns whether it can be read.
             self.check_rights(&archive).await;
             self.last_backup.send_replace(Some(name));
             due.backup = now.saturating_add(period);
-            let cleaned = archive.clean_up(stored, self.settings.backups_kept).await;
+            let cleaned = archive.clean_up(stored, self.settings.backups_kept, memory).await;
             self.problems.note(Concern::Deletion, cleaned.context("cannot delete expired objects"));
         } else if now >= due.search {
             let begun = self.clock.monotonic();

@@ -10,7 +10,7 @@ use ringrift_consensus::{Consensus, aside};
 use ringrift_core::data::{BlobId, Catalog, DataChange};
 use ringrift_core::limits;
 use ringrift_core::time::Moment;
-use ringrift_store::{AccessError, BackupName, Bucket, Manifest};
+use ringrift_store::{AccessError, BackupName, Bucket, KnownManifests, Manifest};
 
 use crate::backup;
 use crate::data::{Data, DataError};
@@ -23,6 +23,14 @@ const UPLOADS_PER_ENTRY: usize = 64;
 /// Together they outlast the two minutes after which an absent holder is given up.
 const TRIES_MAX: u32 = 75;
 const TRY_PAUSE: Duration = Duration::from_secs(2);
+
+/// The knowledge that a leader gathers about the store, and loses with its office.
+#[derive(Default)]
+pub(super) struct Memory {
+    pub(super) manifests: KnownManifests,
+    /// The value of [`Manifest::forked`] in the backups so far.
+    pub(super) forked: Option<Moment>,
+}
 
 /// This cluster's directory in the store.
 pub(super) struct Archive<'a> {
@@ -162,6 +170,7 @@ impl Archive<'_> {
         &self,
         created: Moment,
         forked: Moment,
+        memory: &mut Memory,
     ) -> Result<(BackupName, Listing)> {
         self.reconcile().await?;
         let (state, facts) = {
@@ -176,14 +185,22 @@ impl Archive<'_> {
             Manifest { ancestors: self.ancestors(), forked: Some(forked), blobs: round.needed };
         let name = BackupName { cluster: self.cluster.clone(), created };
         self.bucket.put_backup(&name, state, &manifest).await.context("cannot write a backup")?;
+        memory.manifests.add(created, &manifest.blobs);
+        memory.forked = Some(forked);
         Ok((name, stored))
     }
 
     /// An object that cannot be deleted does not keep the others.
-    pub(super) async fn clean_up(&self, stored: Listing, backups_kept: usize) -> Result<()> {
+    pub(super) async fn clean_up(
+        &self,
+        stored: Listing,
+        backups_kept: usize,
+        memory: &mut Memory,
+    ) -> Result<()> {
         let mut outcome = self.bucket.expire(&self.cluster, backups_kept).await;
         let forgotten = archiving::forgotten(&self.catalog(), stored.into_keys());
-        let unneeded = self.bucket.unneeded(&self.cluster, forgotten).await?;
+        let unneeded =
+            self.bucket.unneeded(&self.cluster, forgotten, &mut memory.manifests).await?;
         for blobs in unneeded.chunks(limits::BATCH_ITEMS_MAX) {
             let _alone = self.data.lock_deletion().await;
             let blobs = archiving::forgotten(&self.catalog(), blobs.iter().copied());
