@@ -233,7 +233,9 @@ impl Archiver {
         let Some(archive) = self.archive(consensus, data).await? else { return Ok(()) };
         let now = self.clock.monotonic();
         let period = self.settings.backup_period;
-        if schedule.as_ref().is_none_or(|due| now >= due.probe) {
+        // A store that is still away must not cost a snapshot for each try.
+        let has_failed = self.problems.of(Concern::Progress).is_some();
+        if has_failed || schedule.as_ref().is_none_or(|due| now >= due.probe) {
             self.probe(&archive, schedule.is_none()).await?;
             if let Some(due) = schedule {
                 due.probe = now + PROBE_PERIOD;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, anyhow, ensure};
+use anyhow::{Context as _, Result, anyhow, bail};
 use futures::{StreamExt as _, TryStreamExt as _};
 use ringrift_cluster::blobs::archiving::{self, Listing, Round};
 use ringrift_consensus::{Consensus, aside};
@@ -23,6 +23,8 @@ const UPLOADS_PER_ENTRY: usize = 64;
 /// Together they outlast the two minutes after which an absent holder is given up.
 const TRIES_MAX: u32 = 75;
 const TRY_PAUSE: Duration = Duration::from_secs(2);
+/// The listing of the first try finds the blobs that have vanished from the store, and the second uploads them again.
+const BACKUP_TRIES_MAX: u32 = 2;
 
 /// The knowledge that a leader gathers about the store, and loses with its office.
 #[derive(Default)]
@@ -75,10 +77,12 @@ impl Archive<'_> {
         Ok(change_data(self.consensus, vec![DataChange::SetStored { blobs, is_stored }]).await?)
     }
 
-    /// Copies the blobs that only ancestors have, and corrects the catalog by a listing.
-    pub(super) async fn reconcile(&self) -> Result<()> {
+    /// Copies the blobs that only ancestors have, and corrects the catalog by a listing. Returns that listing, without
+    /// the objects of a wrong length.
+    pub(super) async fn reconcile(&self) -> Result<Listing> {
         let catalog = self.catalog();
         let mut stored = self.bucket.blobs(&self.cluster).await?;
+        stored.retain(|id, bytes| catalog.blobs().get(id).is_none_or(|blob| blob.bytes == *bytes));
         for ancestor in self.ancestors() {
             let absent =
                 catalog.store().blobs.union(catalog.lost()).filter(|id| !stored.contains_key(id));
@@ -98,7 +102,8 @@ impl Archive<'_> {
         }
         // The listing of a missing directory is empty.
         self.bucket.require(&self.cluster).await?;
-        Ok(change_data(self.consensus, archiving::corrections(&catalog, &stored)).await?)
+        change_data(self.consensus, archiving::corrections(&catalog, &stored)).await?;
+        Ok(stored)
     }
 
     pub(super) async fn next_round(&self) -> Result<Round> {
@@ -172,22 +177,32 @@ impl Archive<'_> {
         forked: Moment,
         memory: &mut Memory,
     ) -> Result<(BackupName, Listing)> {
-        self.reconcile().await?;
-        let (state, facts) = {
-            let (snapshot, facts) = self.consensus.backup().await?;
-            let head = backup::head(&snapshot, self.data.node_id(), created);
-            (backup::state(ringrift_wire::backup::begin(&head)?, &snapshot)?, facts)
-        };
-        let round = self.complete(aside(move || Round::of(&facts)).await?).await?;
-        let stored = self.bucket.blobs(&self.cluster).await?;
-        ensure!(round.is_complete(&stored), "blobs have vanished from the store during a backup");
-        let manifest =
-            Manifest { ancestors: self.ancestors(), forked: Some(forked), blobs: round.needed };
-        let name = BackupName { cluster: self.cluster.clone(), created };
-        self.bucket.put_backup(&name, state, &manifest).await.context("cannot write a backup")?;
-        memory.manifests.add(created, &manifest.blobs);
-        memory.forked = Some(forked);
-        Ok((name, stored))
+        for _ in 0..BACKUP_TRIES_MAX {
+            let (state, facts) = {
+                let (snapshot, facts) = self.consensus.backup().await?;
+                let head = backup::head(&snapshot, self.data.node_id(), created);
+                (backup::state(ringrift_wire::backup::begin(&head)?, &snapshot)?, facts)
+            };
+            let uploaded = self.complete(aside(move || Round::of(&facts)).await?).await;
+            // Also after a failure: a holder that is gone may have uploaded its blob without a record.
+            let listed = self.reconcile().await;
+            let round = uploaded?;
+            let stored = listed?;
+            if !round.is_complete(&stored) {
+                continue;
+            }
+            let manifest =
+                Manifest { ancestors: self.ancestors(), forked: Some(forked), blobs: round.needed };
+            let name = BackupName { cluster: self.cluster.clone(), created };
+            self.bucket
+                .put_backup(&name, state, &manifest)
+                .await
+                .context("cannot write a backup")?;
+            memory.manifests.add(created, &manifest.blobs);
+            memory.forked = Some(forked);
+            return Ok((name, stored));
+        }
+        bail!("the store lacks blobs that the backup needs")
     }
 
     /// An object that cannot be deleted does not keep the others.

@@ -171,3 +171,39 @@ async fn a_cluster_reports_a_store_that_it_cannot_read() {
     node.run("cluster backup --store").await;
     assert!(!node.run("status").await.contains("cannot read"));
 }
+
+#[tokio::test]
+async fn a_backup_lists_the_blobs_once_and_reads_no_manifest() {
+    let dir = tempfile::tempdir().unwrap();
+    let store = FaultyStore::start(dir.path(), "").await;
+    let node = store.agent("a", "").await;
+    let first = json(&typed(&node.http, "cluster backup --store --json").await)["name"].take();
+    let (cluster, _) = first.as_str().unwrap().split_once('/').unwrap();
+    let forgotten = format!("lab/{cluster}/blobs/{}", "0".repeat(64));
+    let url = store.variables.split(' ').find_map(|pair| pair.strip_prefix("AWS_ENDPOINT_URL="));
+    let put = format!("-fsS --noproxy * -X PUT -d old {}/fleet/{forgotten}", url.unwrap());
+    assert!(Command::new("curl").args(put.split(' ')).output().await.unwrap().status.success());
+    node.run("cluster backup --store").await;
+    store.gets(1, "200 delete", &forgotten).await;
+    assert_eq!(store.count("200 get", ".json"), 0);
+    // A new leader begins with a listing.
+    assert_eq!(store.count("200 list", "/blobs/"), 1 + store.count("200 put", ".json"));
+}
+
+#[tokio::test]
+async fn a_backup_replaces_objects_that_have_vanished_or_shrunk() {
+    let dir = tempfile::tempdir().unwrap();
+    let node = StoreNode::start(dir.path(), "a", "RINGRIFT_STORE=bucket", "").await;
+    let vanished = node.put_named("vanished", b"one").await;
+    let shrunk = node.put_named("shrunk", b"two").await;
+    let first = json(&typed(&node.http, "cluster backup --store --json").await)["name"].take();
+    let (cluster, _) = first.as_str().unwrap().split_once('/').unwrap();
+    let blobs = dir.path().join("bucket").join(cluster).join("blobs");
+    fs::remove_file(blobs.join(&vanished)).unwrap();
+    node.run("cluster backup --store").await;
+    assert_eq!(fs::read(blobs.join(&vanished)).unwrap(), b"one");
+    fs::write(blobs.join(&shrunk), "t").unwrap();
+    node.run("cluster backup --store").await;
+    assert_eq!(fs::read(blobs.join(&shrunk)).unwrap(), b"two");
+    assert!(!node.log().contains("not up to date"), "{}", node.log());
+}
