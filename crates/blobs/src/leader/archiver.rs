@@ -12,8 +12,8 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, bail, ensure};
 use futures::future::BoxFuture;
 use ringrift_cluster::blobs::risk;
-use ringrift_consensus::Consensus;
 use ringrift_consensus::duty::{DutyHealth, clipped, leads};
+use ringrift_consensus::{BackupError, Consensus};
 use ringrift_core::command::{Command, FORMAT_10};
 use ringrift_core::data::{Catalog, DataChange};
 use ringrift_core::event::Duty;
@@ -270,21 +270,41 @@ impl Archiver {
                     memory.forked.unwrap_or(created)
                 }
             };
-            let (name, stored) = archive.back_up(created, forked, memory).await?;
+            let (name, stored) = match archive.back_up(created, forked, memory).await {
+                // A backup for a file has the turn while it is downloaded. That is no problem, and it ends none.
+                Err(error)
+                    if matches!(error.downcast_ref::<BackupError>(), Some(BackupError::Busy)) =>
+                {
+                    self.upload_if_due(&archive, due).await?;
+                    return match self.problems.of(Concern::Progress) {
+                        Some(earlier) => Err(anyhow::Error::msg(earlier)),
+                        None => Ok(()),
+                    };
+                }
+                outcome => outcome?,
+            };
             // First, so that the caller who waits for the backup learns whether it can be read.
             self.check_rights(&archive).await;
             self.last_backup.send_replace(Some(name));
             due.backup = now.saturating_add(period);
             let cleaned = archive.clean_up(stored, self.settings.backups_kept, memory).await;
             self.problems.note(Concern::Deletion, cleaned.context("cannot delete expired objects"));
-        } else if now >= due.search {
-            let begun = self.clock.monotonic();
-            let round = archive.next_round().await?;
-            let searched = self.clock.monotonic();
-            // After a failure the search stays due, since a step without work would end the problem.
-            archive.upload(&round).await?;
-            due.search = searched + (searched - begun) * SEARCH_PAUSE_FACTOR;
+        } else {
+            self.upload_if_due(&archive, due).await?;
         }
+        Ok(())
+    }
+
+    async fn upload_if_due(&self, archive: &Archive<'_>, due: &mut Schedule) -> Result<()> {
+        let begun = self.clock.monotonic();
+        if begun < due.search {
+            return Ok(());
+        }
+        let round = archive.next_round().await?;
+        let searched = self.clock.monotonic();
+        // After a failure the search stays due, since a step without work would end the problem.
+        archive.upload(&round).await?;
+        due.search = searched + (searched - begun) * SEARCH_PAUSE_FACTOR;
         Ok(())
     }
 

@@ -1,5 +1,8 @@
 //! Stores that refuse requests, or fail for a while.
 
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::TcpStream;
+
 use super::*;
 
 /// The server of `s3.py`.
@@ -205,5 +208,32 @@ async fn a_backup_replaces_objects_that_have_vanished_or_shrunk() {
     fs::write(blobs.join(&shrunk), "t").unwrap();
     node.run("cluster backup --store").await;
     assert_eq!(fs::read(blobs.join(&shrunk)).unwrap(), b"two");
+    assert!(!node.log().contains("not up to date"), "{}", node.log());
+}
+
+#[tokio::test]
+async fn the_download_of_a_backup_file_raises_no_alarm_and_holds_up_no_upload() {
+    let dir = tempfile::tempdir().unwrap();
+    let store = FaultyStore::start(dir.path(), "").await;
+    let node = store.agent("a", "--backup-every 1s").await;
+    // The file is larger than the buffers of a connection, so its download lasts.
+    node.put_named("model", &large().repeat(3)).await;
+    let request = format!(
+        "GET /cluster/backup?blobs=all HTTP/1.1\r\nHost: a\r\nX-RingRift-Auth: {SECRET}\r\n\r\n"
+    );
+    let begin = || async {
+        let mut connection = TcpStream::connect(node.http.as_str()).await.unwrap();
+        connection.write_all(request.as_bytes()).await.unwrap();
+        let mut status = [0_u8; 12];
+        connection.read_exact(&mut status).await.unwrap();
+        Ok(status.ends_with(b"200").then_some(connection))
+    };
+    let download = wait_for("the download begins", LIMIT, begin).await.unwrap();
+    for name in ["one", "two", "three"] {
+        let digits = node.put_named(name, name.as_bytes()).await;
+        store.gets(1, "200 put", &digits).await;
+    }
+    drop(download);
+    node.run("cluster backup --store").await;
     assert!(!node.log().contains("not up to date"), "{}", node.log());
 }
