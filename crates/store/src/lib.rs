@@ -18,6 +18,7 @@ mod upload;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use std::{fmt, io};
 
@@ -47,6 +48,9 @@ const IN_TRANSIT_MIB_MAX: usize = 40;
 const PAGE_TIMEOUT: Duration = Duration::from_secs(30);
 
 const BLOBS: &str = "blobs";
+
+/// The kind of an error for which the object is not to blame: the store was out of reach or overloaded.
+pub const OUTAGE: io::ErrorKind = io::ErrorKind::ResourceBusy;
 
 /// The bytes of an object.
 pub type Content = BoxStream<'static, io::Result<Bytes>>;
@@ -121,14 +125,30 @@ impl Bucket {
     }
 
     /// Copies a blob from one cluster to another, inside the store if possible.
-    pub async fn copy_blob(&self, from: &str, to: &str, id: BlobId, bytes: u64) -> io::Result<()> {
+    pub async fn copy_blob(
+        &self,
+        from: &str,
+        to: &str,
+        id: BlobId,
+        bytes: u64,
+    ) -> Result<(), AccessError> {
         let source = self.blob_path(from, id);
-        self.require(to).await?;
+        self.require(to).await.map_err(|error| Access::Write.failed(error))?;
         if self.objects.copy(&source, &self.blob_path(to, id)).await.is_ok() {
             return Ok(());
         }
         // S3 copies at most 5 GiB, and some file systems have no hard links.
-        self.put_blob(to, id, bytes, self.get(&source).await?).await
+        let content = self.get(&source).await.map_err(|error| Access::Read.failed(error))?;
+        let has_broken_off = Arc::new(AtomicBool::new(false));
+        let noted = Arc::clone(&has_broken_off);
+        let content = content.map_err(move |error| {
+            noted.store(true, Ordering::Relaxed);
+            error
+        });
+        let written = self.put_blob(to, id, bytes, content.boxed()).await;
+        let access =
+            if has_broken_off.load(Ordering::Relaxed) { Access::Read } else { Access::Write };
+        written.map_err(|error| access.failed(error))
     }
 
     /// Deletes blobs of a cluster.
@@ -227,7 +247,7 @@ impl Bucket {
 }
 
 async fn page<T>(request: impl Future<Output = object_store::Result<T>>) -> io::Result<T> {
-    let late = |_elapsed| io::Error::other(format!("no reply within {PAGE_TIMEOUT:?}"));
+    let late = |_elapsed| io::Error::new(OUTAGE, format!("no reply within {PAGE_TIMEOUT:?}"));
     tokio::time::timeout(PAGE_TIMEOUT, request).await.map_err(late)?.map_err(explained)
 }
 
@@ -255,5 +275,6 @@ fn explained(error: object_store::Error) -> io::Error {
     if let Some(cause) = cause.filter(|cause| !text.contains(cause)) {
         text = format!("{cause}: {text}");
     }
-    io::Error::new(io::Error::from(error).kind(), text.replace('\n', " "))
+    let kind = if is_outage(&error) { OUTAGE } else { io::Error::from(error).kind() };
+    io::Error::new(kind, text.replace('\n', " "))
 }

@@ -93,7 +93,8 @@ impl Data {
                 // Readers get the first object that exists.
                 ObjectState::Whole if !is_damaged => return Ok(()),
                 ObjectState::Whole => {
-                    bucket.copy_blob(&cluster, &own, id, bytes).await?;
+                    let copied = bucket.copy_blob(&cluster, &own, id, bytes).await;
+                    copied.map_err(|failure| failure.error)?;
                     has_good_copy = true;
                     break;
                 }

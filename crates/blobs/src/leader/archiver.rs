@@ -243,7 +243,7 @@ impl Archiver {
         }
         let last = self.last_backup.borrow().as_ref().map(|it| it.created);
         if schedule.is_none() {
-            archive.reconcile().await?;
+            archive.reconcile(memory).await?;
         }
         let due = schedule.get_or_insert_with(|| {
             let age =
@@ -358,6 +358,12 @@ impl Archiver {
             }
             consensus.propose(vec![Command::ChangeData(DataChange::SetStore { location })]).await?;
         }
-        Ok(bucket.map(|bucket| Archive { bucket, cluster, consensus, data }))
+        Ok(bucket.map(|bucket| Archive {
+            bucket,
+            cluster,
+            consensus,
+            data,
+            problems: &self.problems,
+        }))
     }
 }

@@ -1,10 +1,12 @@
 //! Carries out the [rounds](ringrift_cluster::blobs::archiving) of uploads, and the backups and deletions.
 
+mod ancestors;
+
 use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, anyhow, bail};
-use futures::{StreamExt as _, TryStreamExt as _};
+use futures::StreamExt as _;
 use ringrift_cluster::blobs::archiving::{self, Listing, Round};
 use ringrift_consensus::{Consensus, aside};
 use ringrift_core::data::{BlobId, Catalog, DataChange};
@@ -12,6 +14,8 @@ use ringrift_core::limits;
 use ringrift_core::time::Moment;
 use ringrift_store::{AccessError, BackupName, Bucket, KnownManifests, Manifest};
 
+use self::ancestors::Uncopied;
+use super::problems::{Concern, Problems};
 use crate::backup;
 use crate::data::{Data, DataError};
 use crate::leader::change_data;
@@ -32,6 +36,7 @@ pub(super) struct Memory {
     pub(super) manifests: KnownManifests,
     /// The value of [`Manifest::forked`] in the backups so far.
     pub(super) forked: Option<Moment>,
+    uncopied: Uncopied,
 }
 
 /// This cluster's directory in the store.
@@ -40,6 +45,7 @@ pub(super) struct Archive<'a> {
     pub(super) cluster: String,
     pub(super) consensus: &'a Consensus,
     pub(super) data: &'a Data,
+    pub(super) problems: &'a Problems,
 }
 
 pub(super) fn lacking_right(AccessError { access, error }: AccessError) -> anyhow::Error {
@@ -79,30 +85,22 @@ impl Archive<'_> {
 
     /// Copies the blobs that only ancestors have, and corrects the catalog by a listing. Returns that listing, without
     /// the objects of a wrong length.
-    pub(super) async fn reconcile(&self) -> Result<Listing> {
+    pub(super) async fn reconcile(&self, memory: &mut Memory) -> Result<Listing> {
         let catalog = self.catalog();
         let mut stored = self.bucket.blobs(&self.cluster).await?;
         stored.retain(|id, bytes| catalog.blobs().get(id).is_none_or(|blob| blob.bytes == *bytes));
-        for ancestor in self.ancestors() {
-            let absent =
-                catalog.store().blobs.union(catalog.lost()).filter(|id| !stored.contains_key(id));
-            let mut wanted: Listing =
-                absent.filter_map(|id| Some((*id, catalog.blobs().get(id)?.bytes))).collect();
-            if wanted.is_empty() {
-                break;
-            }
-            let theirs = self.bucket.blobs(&ancestor).await?;
-            wanted.retain(|id, bytes| theirs.get(id) == Some(&*bytes));
-            let copy = |(id, bytes)| self.bucket.copy_blob(&ancestor, &self.cluster, id, bytes);
-            futures::stream::iter(wanted.clone())
-                .map(Ok)
-                .try_for_each_concurrent(UPLOADS_MAX, copy)
-                .await?;
-            stored.extend(wanted);
-        }
+        memory.uncopied = self.copy_from_ancestors(&catalog, &mut stored, &memory.uncopied).await?;
         // The listing of a missing directory is empty.
         self.bucket.require(&self.cluster).await?;
-        change_data(self.consensus, archiving::corrections(&catalog, &stored)).await?;
+        self.problems.note(Concern::Ancestors, memory.uncopied.outcome());
+        let corrections = if memory.uncopied.awaited.is_empty() {
+            archiving::corrections(&catalog, &stored)
+        } else {
+            let mut readable = stored.clone();
+            readable.extend(memory.uncopied.awaited.clone());
+            archiving::corrections(&catalog, &readable)
+        };
+        change_data(self.consensus, corrections).await?;
         Ok(stored)
     }
 
@@ -185,7 +183,7 @@ impl Archive<'_> {
             };
             let uploaded = self.complete(aside(move || Round::of(&facts)).await?).await;
             // Also after a failure: a holder that is gone may have uploaded its blob without a record.
-            let listed = self.reconcile().await;
+            let listed = self.reconcile(memory).await;
             let round = uploaded?;
             let stored = listed?;
             if !round.is_complete(&stored) {

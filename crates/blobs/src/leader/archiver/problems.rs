@@ -12,6 +12,8 @@ pub(super) enum Concern {
     Progress,
     /// Writing, reading and deleting a test object.
     Rights,
+    /// Copying the blobs of the clusters that this one was restored from.
+    Ancestors,
     Deletion,
 }
 

@@ -237,3 +237,32 @@ async fn the_download_of_a_backup_file_raises_no_alarm_and_holds_up_no_upload() 
     node.run("cluster backup --store").await;
     assert!(!node.log().contains("not up to date"), "{}", node.log());
 }
+
+#[tokio::test]
+async fn an_archived_object_stops_no_backup_of_a_restored_cluster() {
+    let dir = tempfile::tempdir().unwrap();
+    let store = FaultyStore::start(dir.path(), "").await;
+    let old = store.agent("old", "").await;
+    let archived = old.put_named("archived", b"last year").await;
+    let delayed = old.put_named("delayed", b"champion").await;
+    old.run("cluster backup --store").await;
+    old.vanish().await;
+
+    let refusal = format!("403 (get|copy) .*{archived}");
+    store.fail(&format!("{refusal}\n503 (get|copy) .*{delayed}"));
+    let new = store.agent("new", "--restore").await;
+    let fresh = new.put_named("fresh", b"new model").await;
+    store.gets(1, "200 put", &fresh).await;
+    new.shows("status", "2 of the restored blobs cannot be copied").await;
+    new.shows("status", "1 blob lost").await;
+
+    store.fail(&refusal);
+    new.run("cluster backup --store").await;
+    assert_eq!(store.count("200 copy", &delayed), 1);
+    assert!(new.run("status").await.contains(&format!("cannot read blake3:{archived}")));
+
+    store.fail("");
+    new.run("cluster backup --store").await;
+    assert_eq!(store.count("200 copy", &archived), 1);
+    assert!(!new.run("status").await.contains("cannot be copied"));
+}
