@@ -68,7 +68,7 @@ site: ## the documents as a site, in target/site
 	@packaging/site $(TARGET)/site
 
 ##@ Longer checks
-.PHONY: verify test-full sim chaos jax spot soak gossip slurm systemd browser receivers releases installs empty-root
+.PHONY: verify test-full sim chaos jax spot soak gossip slurm azurite systemd browser receivers releases installs empty-root
 
 verify: ## format, lints, rules, generated files, licences, documentation; writes nothing
 	@tests/scripts/all verify
@@ -106,6 +106,10 @@ gossip: wheel ## thirty agents in network namespaces under faults, beside Serf
 slurm: debug ## the manual's recipe for the autoscaler on Debian's Slurm, with scancel
 	@tests/scripts/packages python3 util-linux mount iproute2 slurmctld slurmd slurm-client munge
 	@tests/scripts/network/run slurm.py $(DEBUG)
+
+azurite: debug ## backups to the emulator of Azure Storage and restores from it, in a network namespace
+	@tests/scripts/packages python3 util-linux mount iproute2 nftables
+	@server=$$(tests/scripts/azurite) && AZURITE=$$server tests/scripts/network/run azure.py $(DEBUG)
 
 systemd: wheel ## the agent under a real systemd with cgroup v2, in an emulated machine: limits of tasks, restarts of the agent
 	@tests/scripts/packages qemu-system-x86 debootstrap debian-archive-keyring e2fsprogs util-linux binutils
