@@ -2,6 +2,7 @@
 
 mod ancestors;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -88,8 +89,12 @@ impl Archive<'_> {
     pub(super) async fn reconcile(&self, memory: &mut Memory) -> Result<Listing> {
         let catalog = self.catalog();
         let mut stored = self.bucket.blobs(&self.cluster).await?;
+        // The leader has emptied these because they were damaged, as those of the ancestors are.
+        let emptied =
+            BTreeSet::from_iter(stored.iter().filter(|(_, bytes)| **bytes == 0).map(|(id, _)| *id));
         stored.retain(|id, bytes| catalog.blobs().get(id).is_none_or(|blob| blob.bytes == *bytes));
-        memory.uncopied = self.copy_from_ancestors(&catalog, &mut stored, &memory.uncopied).await?;
+        memory.uncopied =
+            self.copy_from_ancestors(&catalog, &mut stored, &emptied, &memory.uncopied).await?;
         // The listing of a missing directory is empty.
         self.bucket.require(&self.cluster).await?;
         self.problems.note(Concern::Ancestors, memory.uncopied.outcome());

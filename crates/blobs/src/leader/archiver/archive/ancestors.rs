@@ -1,6 +1,6 @@
 //! Copies the blobs of a restored cluster from the directories of its ancestors. One that fails holds up no other.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Result, bail};
 use futures::StreamExt as _;
@@ -52,6 +52,7 @@ impl Archive<'_> {
         &self,
         catalog: &Catalog,
         stored: &mut Listing,
+        emptied: &BTreeSet<BlobId>,
         earlier: &Uncopied,
     ) -> Result<Uncopied> {
         let failures_of = |id: &BlobId| earlier.failures.get(id).copied().unwrap_or(0);
@@ -60,6 +61,7 @@ impl Archive<'_> {
             let mut wanted = Vec::new();
             for id in catalog.store().blobs.union(catalog.lost()) {
                 if !stored.contains_key(id)
+                    && !emptied.contains(id)
                     && let Some(blob) = catalog.blobs().get(id)
                 {
                     wanted.push((*id, blob.bytes));
