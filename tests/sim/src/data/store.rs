@@ -147,9 +147,11 @@ impl Fleet {
         }
         if !round.uploads.is_empty() && (backup.is_some() || !batch.is_empty()) {
             self.store.underway = Some((round, backup));
-        } else if let Some(mut backup) = backup
-            && round.is_complete(&self.store.blobs)
-        {
+        } else if let Some(mut backup) = backup {
+            self.reconcile()?;
+            if !round.is_complete(&self.store.blobs) {
+                return Ok(());
+            }
             backup.history.manifest.blobs = round.needed;
             self.store.backups.push_back(backup);
             self.expire();
@@ -158,10 +160,12 @@ impl Fleet {
         Ok(())
     }
 
+    /// The one listing of a backup follows its uploads.
+    fn reconcile(&mut self) -> Checked {
+        self.change(archiving::corrections(self.machine.catalog(), &self.store.blobs))
+    }
+
     fn begin_round(&mut self, is_backup: bool) -> Checked<(Round, Option<Backup>)> {
-        if is_backup {
-            self.change(archiving::corrections(self.machine.catalog(), &self.store.blobs))?;
-        }
         let mut round = Round::of(&self.machine.freeze());
         let catalog = self.machine.catalog();
         if self.flaw == Some(Flaw::WholeBacklog) {
