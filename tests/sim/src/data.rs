@@ -1,9 +1,10 @@
-//! Checkpoints, outputs and backups, while nodes are lost, absent, full or leaving, leaders fail, majorities are lost, and the
-//! store is slow, absent or emptied.
+//! Checkpoints, outputs and backups, while nodes are lost, absent, full or leaving, leaders fail, majorities are lost, copies
+//! are damaged, and the store is slow, absent or emptied.
 //!
 //! The machine and all decisions are the agent's own; disks, transfers and the store are sets of digests. The log never loses an
 //! entry, since the other worlds cover that. The [checks](oracle) look at the disks, not at the catalog.
 
+mod damage;
 mod leadership;
 mod leaving;
 mod nodes;
@@ -57,6 +58,8 @@ pub(crate) enum Flaw {
     TrustedRecord,
     /// A client does not notice that only a minority of voters lives.
     UnnoticedMinority,
+    /// A node confirms its copy to a leaving one without a check.
+    UncheckedCopy,
 }
 
 pub(crate) struct Fleet {
@@ -74,6 +77,8 @@ pub(crate) struct Fleet {
     was_alive: BTreeSet<NodeId>,
     /// While there is no leader: the time at which one is elected.
     leaderless_until: Option<Moment>,
+    /// The last time at which the store was emptied or copies were damaged.
+    spoiled_at: Option<Moment>,
     /// The last time at which a backup was impossible.
     troubled_at: Moment,
 }
@@ -92,6 +97,7 @@ impl Fleet {
             looked_at: Moment::default(),
             was_alive: BTreeSet::new(),
             leaderless_until: None,
+            spoiled_at: None,
             troubled_at: Moment::default(),
         }
     }
@@ -110,6 +116,7 @@ impl Fleet {
             }
             if self.now == FAULTS_END {
                 self.heal();
+                self.read_everything()?;
             } else if self.now < FAULTS_END && self.chance.per_mille(faults_per_mille) {
                 self.disturb()?;
             }
@@ -177,7 +184,7 @@ impl Fleet {
             self.chance.per_mille(if self.hosts[name].is_lasting { 250 } else { 600 })
         });
         let until = self.now.after(Span::seconds(self.chance.between(10, 1_200)));
-        match self.chance.below(16) {
+        match self.chance.below(17) {
             0..=2 => group.iter().try_for_each(|name| self.replace_host(name)),
             3..=5 => group.iter().try_for_each(|name| self.cut_off(name, until)),
             6 => {
@@ -196,6 +203,12 @@ impl Fleet {
                 Ok(())
             }
             11 => self.lose_majority(&group, until),
+            12 => {
+                for name in &group {
+                    self.damage_disk(name);
+                }
+                Ok(())
+            }
             _ => self.disturb_store(),
         }
     }
@@ -259,6 +272,7 @@ mod tests {
             (Flaw::EarlyDeletion, "does not restore"),
             (Flaw::DeadHolders, "leaves with the last copy"),
             (Flaw::TrustedRecord, "leaves with the last copy"),
+            (Flaw::UncheckedCopy, "leaves with the last copy"),
             (Flaw::UnnoticedMinority, "although a survivor has room"),
         ] {
             let mut failures =

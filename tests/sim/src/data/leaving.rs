@@ -7,11 +7,10 @@ use ringrift_cluster::blobs::handover::{
     Confirmation, Handover, Keeper, LivingNode, Quorum, Surroundings,
 };
 use ringrift_cluster::blobs::last_seen::Sighting;
-use ringrift_core::data::BlobId;
+use ringrift_core::data::{BlobId, DataChange};
 use ringrift_core::id::NodeId;
 use ringrift_core::time::Moment;
 
-use super::nodes::Host;
 use super::store::Link;
 use super::{Checked, Flaw, Fleet};
 
@@ -38,9 +37,10 @@ impl Fleet {
         let now = Duration::from_millis(self.now.0);
         let lasting = self.hosts_where(|host| host.is_lasting);
         let catalog = self.machine.catalog().clone();
-        let Host { disk, last_seen, .. } = self.host(name);
+        let listing = self.hosts[name].listing();
+        let last_seen = &mut self.host(name).last_seen;
         last_seen.lasting = lasting;
-        last_seen.set_blobs(disk);
+        last_seen.set_blobs(&listing);
         for id in Vec::from_iter(last_seen.due(now)) {
             let reply = match catalog.blobs().get(&id) {
                 Some(blob) => Sighting::Copies {
@@ -105,14 +105,14 @@ impl Fleet {
         }
         handover.begin_pass(&around, is_last, now);
         let host = &self.hosts[name];
-        let open = handover.may_leave(&host.disk, &around, &host.last_seen).err();
+        let open = handover.may_leave(&host.listing(), &around, &host.last_seen).err();
         for id in open.unwrap_or_default() {
             if let Some(confirmation) = self.find_keeper(name, id, &around)? {
                 handover.confirm(id, confirmation, now);
             }
         }
         let host = &self.hosts[name];
-        Ok(handover.may_leave(&host.disk, &around, &host.last_seen).is_ok())
+        Ok(handover.may_leave(&host.listing(), &around, &host.last_seen).is_ok())
     }
 
     fn find_keeper(
@@ -135,21 +135,31 @@ impl Fleet {
                 return Ok(Some(Confirmation::Stored));
             }
             if !holders.contains(name) {
-                self.hold(name, id)?;
+                self.report(name, id)?;
             }
+        }
+        // The first place that fetches a damaged copy makes its node drop it.
+        if self.host(name).damaged.remove(&id) {
+            if has_leader {
+                self.change([DataChange::Lose { node: name.clone(), blobs: vec![id] }])?;
+            }
+            return Ok(None);
         }
         for keeper in around.keepers(id, &holders, is_stored) {
             match keeper {
                 Keeper::Node(node) => {
                     let host = &self.hosts[&node];
                     let generation = host.generation;
+                    if self.flaw == Some(Flaw::UncheckedCopy) && host.damaged.contains(&id) {
+                        return Ok(Some(Confirmation::Node { node, generation }));
+                    }
                     if host.departure.is_some() || (host.is_full && !host.disk.contains(&id)) {
                         continue;
                     }
                     if has_leader {
                         self.hold(&node, id)?;
                     } else {
-                        self.host(&node).disk.insert(id);
+                        self.host(&node).receive(id);
                     }
                     return Ok(Some(Confirmation::Node { node, generation }));
                 }

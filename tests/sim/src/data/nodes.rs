@@ -26,7 +26,9 @@ pub(super) struct Host {
     pub(super) is_lasting: bool,
     pub(super) is_full: bool,
     pub(super) absent_until: Option<Moment>,
+    /// Its good copies, and the others.
     pub(super) disk: BTreeSet<BlobId>,
+    pub(super) damaged: BTreeSet<BlobId>,
     /// With the index of its task.
     pub(super) attempt: Option<(WorkId, Token, u32)>,
     store_use: StoreUse,
@@ -39,6 +41,16 @@ pub(super) struct Host {
 impl Host {
     pub(super) const fn is_present(&self) -> bool {
         self.absent_until.is_none()
+    }
+
+    pub(super) fn receive(&mut self, id: BlobId) {
+        self.damaged.remove(&id);
+        self.disk.insert(id);
+    }
+
+    /// The blobs that it takes itself to have.
+    pub(super) fn listing(&self) -> BTreeSet<BlobId> {
+        &self.disk | &self.damaged
     }
 }
 
@@ -75,6 +87,7 @@ impl Fleet {
     /// It restarts with an empty disk.
     pub(super) fn wipe(&mut self, name: &NodeId) -> Checked {
         self.host(name).disk.clear();
+        self.host(name).damaged.clear();
         self.cut_off(name, self.now)
     }
 
@@ -93,9 +106,10 @@ impl Fleet {
             || self.now.0.is_multiple_of(COMPARE_PERIOD.0)
         {
             let Differences { unknown, unlisted, missing } =
-                self.machine.catalog().compare(name, &self.hosts[name].disk);
+                self.machine.catalog().compare(name, &self.hosts[name].listing());
             self.host(name).disk.retain(|id| unknown.binary_search(id).is_err());
-            unlisted.into_iter().try_for_each(|id| self.hold(name, id))?;
+            self.host(name).damaged.retain(|id| unknown.binary_search(id).is_err());
+            unlisted.into_iter().try_for_each(|id| self.report(name, id))?;
             self.change([DataChange::Lose { node: name.clone(), blobs: missing }])?;
         }
         if !is_lasting {
@@ -121,9 +135,11 @@ impl Fleet {
         let token = lease.token;
         let tree = self.machine.checkpoint_of(item);
         for id in self.check_start(origin.index, tree)? {
+            self.read_from_holders(id)?;
             let can_fetch =
                 self.has_holder(id) || self.store.link != Link::Absent && self.store.has(id);
             if !can_fetch {
+                self.read_from_store(id)?;
                 return self.apply(Command::Release { work_id, token, delay: LEASE }).map(drop);
             }
             self.hold(name, id)?;
@@ -169,9 +185,12 @@ impl Fleet {
     }
 
     pub(super) fn hold(&mut self, name: &NodeId, id: BlobId) -> Checked {
-        let host = self.host(name);
-        host.disk.insert(id);
-        host.last_seen.reset(&[id]);
+        self.host(name).receive(id);
+        self.report(name, id)
+    }
+
+    pub(super) fn report(&mut self, name: &NodeId, id: BlobId) -> Checked {
+        self.host(name).last_seen.reset(&[id]);
         self.change([DataChange::Hold { node: name.clone(), blobs: vec![(id, 1)] }])
     }
 
@@ -198,6 +217,7 @@ impl Fleet {
             self.hosts_where(|host| host.is_lasting && self.flaw != Some(Flaw::NoLastingCopy));
         let sites =
             Sites { nodes: Vec::from_iter(self.hosts_where(Host::is_present)), lasting, store };
+        self.read_from_holders(blob.id)?;
         let mut placer = Placer::new(blob, &sites);
         while let Some(target) = placer.next_target()
             && self.has_holder(blob.id)

@@ -71,15 +71,13 @@ impl Fleet {
         blobs.iter().all(|id| self.is_stored_or_on(*id, Host::is_present))
     }
 
-    /// The outputs in reach, and each task's newest checkpoint in reach.
+    /// Those in reach among the outputs, and among the blobs of each task's newest checkpoint that seems in reach.
     pub(super) fn needed(&self) -> Vec<BlobId> {
-        let newest = self
-            .promises
-            .tasks
-            .values()
-            .filter_map(|it| it.last_few().find(|blobs| self.is_in_reach(*blobs)));
-        let outputs = self.promises.outputs.iter().filter(|id| self.is_in_reach(&[**id]));
-        newest.flatten().chain(outputs).copied().collect()
+        let seems_whole = |blobs: &&Blobs| blobs.iter().all(|id| self.seems_in_reach(*id));
+        let newest =
+            self.promises.tasks.values().filter_map(|task| task.last_few().find(seems_whole));
+        let all = newest.flatten().chain(&self.promises.outputs);
+        all.copied().filter(|id| self.is_in_reach(&[*id])).collect()
     }
 
     /// No attempt passes over a checkpoint that the store has, or one of the last few that survives on any disk. For absent
@@ -89,7 +87,11 @@ impl Fleet {
         let newer =
             task.checkpoints.iter().enumerate().rev().take_while(|(_, it)| Some(it[0]) != tree);
         for (age, (number, blobs)) in newer.enumerate() {
-            if !blobs.iter().all(|id| self.is_stored_or_on(*id, |_| age < CHECKPOINTS_KEPT)) {
+            // Only the newest checkpoint in the store stays in the history, and it may be damaged.
+            let is_excused = age >= CHECKPOINTS_KEPT && !self.store.ever_damaged.is_empty();
+            if is_excused
+                || !blobs.iter().all(|id| self.is_stored_or_on(*id, |_| age < CHECKPOINTS_KEPT))
+            {
                 task.given_up.insert(number);
                 continue;
             }
@@ -126,17 +128,19 @@ impl Fleet {
         if !self.voters().iter().any(|voter| self.hosts[voter].is_present()) {
             return Ok(());
         }
-        // A store can lose its objects right after it has confirmed them.
-        let is_unforeseeable = self.store.emptied_at.is_some_and(|emptied_at| {
-            emptied_at >= departure.begun
-                && self.now.since(emptied_at) < Span::from(CONFIRMATION_TTL)
+        // A copy can vanish or go bad right after it was confirmed.
+        let is_unforeseeable = self.spoiled_at.is_some_and(|spoiled_at| {
+            spoiled_at >= departure.begun
+                && self.now.since(spoiled_at) < Span::from(CONFIRMATION_TTL)
         });
         if is_unforeseeable {
             return Ok(());
         }
         for id in self.needed() {
             let holders = self.hosts_where(|host| host.is_present() && host.disk.contains(&id));
-            if !self.store.has(id) && holders.iter().eq([name]) {
+            // The store confirms only the length of an object.
+            let seems_stored = self.store.has(id) || self.store.damaged.contains(&id);
+            if !seems_stored && holders.iter().eq([name]) {
                 return Err(format!(
                     "at {} s, {name} leaves with the last copy of {id}",
                     self.now.0 / 1_000

@@ -32,13 +32,15 @@ pub(super) enum Link {
 pub(super) struct Store {
     pub(super) link: Link,
     blobs: Listing,
+    /// Listed objects with wrong bytes, and all that ever had them.
+    pub(super) damaged: BTreeSet<BlobId>,
+    pub(super) ever_damaged: BTreeSet<BlobId>,
     backups: VecDeque<Backup>,
     /// The newest backups of ancestors and rehearsals.
     others: Vec<History>,
     /// The origin of the living cluster.
     origin: Lineage,
     underway: Option<(Round, Option<Backup>)>,
-    pub(super) emptied_at: Option<Moment>,
 }
 
 /// The ancestors of a cluster, and the time of its fork.
@@ -57,9 +59,19 @@ struct Backup {
 
 impl Store {
     pub(super) fn has(&self, id: BlobId) -> bool {
-        self.blobs.contains_key(&id)
+        self.blobs.contains_key(&id) && !self.damaged.contains(&id)
     }
 
+    pub(super) fn listed(&self) -> Vec<BlobId> {
+        self.blobs.keys().copied().collect()
+    }
+
+    pub(super) fn remove(&mut self, id: BlobId) {
+        self.blobs.remove(&id);
+        self.damaged.remove(&id);
+    }
+
+    /// An object that is there stays, even a damaged one.
     pub(super) fn put(&mut self, id: BlobId) {
         self.blobs.insert(id, 1);
     }
@@ -87,13 +99,14 @@ fn origin(History { name, manifest, .. }: &History) -> Lineage {
 impl Fleet {
     pub(super) fn disturb_store(&mut self) -> Checked {
         let store = &mut self.store;
-        match self.chance.below(10) {
+        match self.chance.below(11) {
             _ if store.link == Link::NoStore => {}
             0 => {
                 store.blobs.clear();
+                store.damaged.clear();
                 store.backups.clear();
                 store.others.clear();
-                store.emptied_at = Some(self.now);
+                self.spoiled_at = Some(self.now);
             }
             1 => {
                 let rehearse = |it: &Backup| {
@@ -102,6 +115,7 @@ impl Fleet {
                 store.others.extend(store.backups.back().map(rehearse));
             }
             2 => return self.restore(),
+            3 => self.damage_store(),
             _ => {
                 store.link =
                     [Link::Fast, Link::Slow, Link::Slow, Link::Absent][self.chance.below(4)]
@@ -130,6 +144,9 @@ impl Fleet {
             Some(underway) => underway,
             None => self.begin_round(last.is_none_or(|at| self.now.since(at) >= BACKUP_PERIOD))?,
         };
+        for (id, _) in &round.uploads {
+            self.read_from_holders(*id)?;
+        }
         let possible = round.uploads.iter().map(|(id, _)| *id).filter(|id| self.has_holder(*id));
         let rate = if self.store.link == Link::Fast { usize::MAX } else { 1 };
         let batch = Vec::from_iter(possible.take(rate));
@@ -194,18 +211,22 @@ impl Fleet {
     }
 
     fn expire(&mut self) {
-        let Store { blobs, backups, .. } = &mut self.store;
+        let Store { blobs, damaged, backups, .. } = &mut self.store;
         backups.drain(..backups.len().saturating_sub(BACKUPS_KEPT));
         for id in archiving::forgotten(self.machine.catalog(), blobs.keys().copied()) {
             let is_needed = backups.iter().any(|it| it.history.manifest.blobs.contains(&id));
             if !is_needed || self.flaw == Some(Flaw::EarlyDeletion) {
                 blobs.remove(&id);
+                damaged.remove(&id);
             }
         }
     }
 
     fn check_backup(&self, backup: &Backup) -> Checked {
-        let missing = backup.needed.iter().find(|id| !self.store.has(**id));
+        let missing = backup
+            .needed
+            .iter()
+            .find(|id| !self.store.has(**id) && !self.store.ever_damaged.contains(*id));
         missing.map_or(Ok(()), |id| Err(format!("{} does not restore {id}", backup.history.name)))
     }
 
