@@ -57,7 +57,7 @@ impl Bucket {
         }
         let (objects, multipart) = match scheme {
             _ if url.port().is_some() => return Err(FORMS.into()),
-            ObjectStoreScheme::AmazonS3 => client!(AmazonS3Builder, Connector::for_s3()?),
+            ObjectStoreScheme::AmazonS3 => client!(AmazonS3Builder, Connector::for_s3()),
             ObjectStoreScheme::GoogleCloudStorage => {
                 client!(GoogleCloudStorageBuilder, Connector::default())
             }

@@ -34,19 +34,25 @@ pub(super) struct Connector {
 
 impl Connector {
     /// Also trusts the certificates in the file that `AWS_CA_BUNDLE` names, which the library ignores.
-    pub(super) fn for_s3() -> Result<Self, String> {
+    pub(super) fn for_s3() -> Self {
         let Some(path) = std::env::var_os("AWS_CA_BUNDLE").filter(|path| !path.is_empty()) else {
-            return Ok(Self::default());
+            return Self::default();
         };
-        let refusal = |cause: &str| {
-            format!("AWS_CA_BUNDLE is {path:?}: {cause}; name a file with certificates in PEM")
-        };
-        let bundle = std::fs::read(&path).map_err(|error| refusal(&error.to_string()))?;
-        if Certificate::from_pem_bundle(&bundle).unwrap_or_default().is_empty() {
-            return Err(refusal("it has no certificate"));
-        }
-        Ok(Self { bundle })
+        // The variable may be left over from other tools, and the usual roots may suffice.
+        let bundle = read_bundle(path.as_ref()).unwrap_or_else(|error| {
+            tracing::warn!(?path, %error, "ignoring AWS_CA_BUNDLE; name a file with certificates in PEM");
+            Vec::new()
+        });
+        Self { bundle }
     }
+}
+
+fn read_bundle(path: &std::path::Path) -> std::io::Result<Vec<u8>> {
+    let bundle = std::fs::read(path)?;
+    if Certificate::from_pem_bundle(&bundle).unwrap_or_default().is_empty() {
+        return Err(std::io::Error::other("it has no certificate"));
+    }
+    Ok(bundle)
 }
 
 impl HttpConnector for Connector {
