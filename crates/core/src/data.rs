@@ -147,6 +147,13 @@ pub enum DataChange {
         /// The blobs.
         blobs: Vec<BlobId>,
     },
+    /// The leader is about to write a backup. One in the store that was never announced has another writer.
+    AnnounceBackup {
+        /// Its time, which names it.
+        created: Moment,
+        /// Backups before this time have expired, and are forgotten.
+        kept_from: Moment,
+    },
 }
 
 /// All blobs of the cluster.
@@ -164,6 +171,8 @@ pub struct Catalog {
     pub(crate) safety: Safety,
     #[serde(skip)]
     pub(crate) grants: grants::BlobGrants,
+    #[serde(skip)]
+    pub(crate) own_backups: BTreeSet<Moment>,
 }
 
 /// The differences between the disk of a node and the catalog.
@@ -239,6 +248,7 @@ impl Catalog {
             DataChange::SetLasting { nodes } => nodes.len(),
             DataChange::Name { .. }
             | DataChange::Unpin
+            | DataChange::AnnounceBackup { .. }
             | DataChange::Isolate(_)
             | DataChange::SetAlarm(_)
             | DataChange::Charge { .. }
@@ -280,6 +290,9 @@ impl Catalog {
                 self.rename(blob, Some(queue), name.as_ref())?
             }
             DataChange::SetQuota { queue, bytes } => self.set_quota(queue, *bytes)?,
+            DataChange::AnnounceBackup { created, kept_from } => {
+                self.announce_backup(*created, *kept_from)
+            }
             DataChange::SetStore { location } => self.set_store(location.as_ref()),
             DataChange::SetStored { blobs, is_stored } => self.set_stored(blobs, *is_stored),
         }

@@ -245,6 +245,8 @@ pub const TABLE_REFERENCES_MAX: usize = 20_000;
 /// Arguments and environment entries of one task, each.
 pub const TASK_WORDS_MAX: usize = 256;
 
+/// Backups that a cluster remembers as its own: more than `--backups-kept` allows. It forgets the oldest.
+pub const OWN_BACKUPS_MAX: usize = 100_000;
 /// Blobs of the catalog. The digests of all of them fit into one request of a node.
 pub const BLOBS_MAX: usize = 100_000;
 /// Earlier clusters that a restored one remembers, to find their blobs and backups in the object store.

@@ -56,6 +56,9 @@ pub struct Manifest {
     /// The time of the state that its cluster began with. Agents of format 10 do not write it.
     #[serde(default)]
     pub forked: Option<Moment>,
+    /// The newest backup that a copy of its cluster had written under the same id.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rival: Option<Moment>,
     /// The blobs that stay as long as the backup does.
     pub blobs: BTreeSet<BlobId>,
 }
@@ -237,6 +240,16 @@ impl Bucket {
                 }
             });
         };
+        if let Some(created) = manifest.rival
+            && !is_named(&name)
+        {
+            let rival = BackupName { cluster: name.cluster.clone(), created };
+            if self.backups(&name.cluster).await?.contains(&rival) {
+                return refuse(format!(
+                    "two copies of one cluster have written backups, whose histories differ; choose with --backup: {name}, {rival}"
+                ));
+            }
+        }
         let stored = self.blobs(&name.cluster).await?.into_keys().collect();
         let missing = manifest.blobs.difference(&stored).count();
         if missing > 0 && !is_named(&name) {
@@ -269,7 +282,7 @@ mod tests {
             .put_backup(
                 &name,
                 content(),
-                &Manifest { ancestors, forked: None, blobs: [blob].into() },
+                &Manifest { ancestors, forked: None, rival: None, blobs: [blob].into() },
             )
             .await
             .unwrap();

@@ -25,6 +25,9 @@ pub struct StoreStatus {
     /// True if there is a problem that holds up neither uploads nor backups, such as a refused deletion. Otherwise absent.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub backups_continue: bool,
+    /// Whether a copy of this cluster has written backups under the same id. The leader then deletes nothing.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_second_writer: bool,
     /// The leader's clock, in milliseconds since 1970.
     pub now_ms: u64,
     /// Whether the newest backup is older than twice `--backup-every` plus 30 s.

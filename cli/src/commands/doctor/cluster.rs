@@ -30,6 +30,10 @@ pub(super) fn version(build: Option<&ProgramBuild>, version: &str) -> Finding {
 pub(super) fn of_store(store: &StoreStatus) -> Finding {
     let message = store_in_words(store);
     match (&store.problem, &store.last_backup) {
+        (Some(_), _) if store.has_second_writer => Topic::Store.failed(
+            format!("a copy of this cluster has written backups too, so nothing is deleted: {message}"),
+            "stop the agents that run on a copied data directory; `ringrift status` says how to end the alarm",
+        ),
         (Some(_), _) if store.backups_continue => Topic::Store.failed(
             format!("the leader cannot read or delete some objects: {message}"),
             "`ringrift status` shows the error; check the rights of the credentials, and the bucket's lifecycle rules",

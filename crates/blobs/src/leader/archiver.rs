@@ -101,6 +101,7 @@ impl Archiver {
             last_backup: last_backup
                 .map(|it| StoredBackup { name: it.to_string(), created_ms: it.created.0 }),
             backups_continue: problem.is_some() && !self.is_held_up(),
+            has_second_writer: self.problems.of(Concern::Rival).is_some(),
             problem,
             now_ms: self.clock.wall().0,
             backup_overdue: self.is_overdue(machine.catalog()),
@@ -236,7 +237,7 @@ impl Archiver {
         // A store that is still away must not cost a snapshot for each try.
         let has_failed = self.problems.of(Concern::Progress).is_some();
         if has_failed || schedule.as_ref().is_none_or(|due| now >= due.probe) {
-            self.probe(&archive, schedule.is_none()).await?;
+            self.probe(&archive, schedule.is_none(), memory).await?;
             if let Some(due) = schedule {
                 due.probe = now + PROBE_PERIOD;
             }
@@ -257,8 +258,8 @@ impl Archiver {
         let requested = Moment(self.requested_ms.load(Ordering::Relaxed));
         if now >= due.backup || last.is_none_or(|at| at < requested) {
             // Names keep their order when a clock is behind.
-            let created =
-                self.clock.wall().max(requested).max(Moment(last.map_or(0, |at| at.0 + 1)));
+            let after_newest = Moment(memory.newest.map_or(0, |newest| newest.0 + 1));
+            let created = self.clock.wall().max(requested).max(after_newest);
             let forked = match &self.origin {
                 Some((cluster, forked)) if *cluster == archive.cluster => *forked,
                 _ if archive.ancestors().is_empty() => Moment(0),
@@ -308,10 +309,19 @@ impl Archiver {
         Ok(())
     }
 
-    /// Finds the newest backup. A write costs more than a look, so it checks the rights only if they are in doubt.
-    async fn probe(&self, archive: &Archive<'_>, is_first: bool) -> Result<()> {
+    /// Finds this cluster's newest backup. A write costs more than a look, so it checks the rights only if they are in doubt.
+    async fn probe(
+        &self,
+        archive: &Archive<'_>,
+        is_first: bool,
+        memory: &mut Memory,
+    ) -> Result<()> {
         archive.open().await?;
-        let newest = archive.bucket.backups(&archive.cluster).await?.pop();
+        let backups = archive.backups().await?;
+        memory.newest = backups.all.last().copied();
+        let newest_own = backups.all.difference(&backups.foreign).last();
+        let newest = newest_own
+            .map(|created| BackupName { cluster: archive.cluster.clone(), created: *created });
         let is_readable = match &newest {
             Some(name) => archive.bucket.has_state(name).await,
             None => true,

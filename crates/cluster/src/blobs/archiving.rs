@@ -9,6 +9,7 @@ use alloc::vec::Vec;
 use ringrift_core::data::{BlobId, Catalog, DataChange};
 use ringrift_core::id::NodeId;
 use ringrift_core::machine::Frozen;
+use ringrift_core::time::Moment;
 
 use super::batches;
 
@@ -102,6 +103,26 @@ pub fn corrections(catalog: &Catalog, listing: &Listing) -> Vec<DataChange> {
     changes
         .extend(batches(&vanished).map(|blobs| DataChange::SetStored { blobs, is_stored: false }));
     changes
+}
+
+/// Those of the listed backups that this cluster did not write. While there is one, the leader must delete nothing: its writer
+/// has the same cluster id but another history, and so needs other blobs.
+///
+/// `catalog` must be from after the listing. Backups from before the first announcement count as own.
+#[must_use]
+pub fn foreign_backups(catalog: &Catalog, listed: &BTreeSet<Moment>) -> BTreeSet<Moment> {
+    let own = catalog.own_backups();
+    let Some(first) = own.first() else { return BTreeSet::new() };
+    listed.range(first..).filter(|backup| !own.contains(*backup)).copied().collect()
+}
+
+/// The change that precedes the writing of a backup.
+#[must_use]
+pub fn announcement(catalog: &Catalog, listed: &BTreeSet<Moment>, created: Moment) -> DataChange {
+    let oldest_listed = listed.first().copied().unwrap_or(created);
+    // One that is no later stays, or a foreign backup could come to lie before the first announcement.
+    let kept_from = catalog.own_backups().range(..=oldest_listed).next_back();
+    DataChange::AnnounceBackup { created, kept_from: kept_from.copied().unwrap_or_default() }
 }
 
 /// Those of the stored blobs that may be deleted, unless a backup needs them.

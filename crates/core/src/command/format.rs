@@ -300,6 +300,7 @@ fn of_data(change: &DataChange) -> u16 {
         | DataChange::Pin { blobs: _ }
         | DataChange::Unpin
         | DataChange::SetAlarm(_) => FORMAT_11,
+        DataChange::AnnounceBackup { created: _, kept_from: _ } => FORMAT_12,
     }
 }
 

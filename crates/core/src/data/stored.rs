@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::{BlobId, Catalog, Safety};
 use crate::id::NodeId;
 use crate::limits;
+use crate::time::Moment;
 
 /// The cluster's record of its object store.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -34,6 +35,20 @@ impl Catalog {
         self.blobs.len().saturating_sub(self.lost.len() + self.store().blobs.len())
     }
 
+    /// The times of the backups that this cluster has announced, as far as they may still be in the store.
+    #[must_use]
+    pub const fn own_backups(&self) -> &BTreeSet<Moment> {
+        &self.own_backups
+    }
+
+    pub(super) fn announce_backup(&mut self, created: Moment, kept_from: Moment) {
+        self.own_backups.retain(|backup| *backup >= kept_from);
+        self.own_backups.insert(created);
+        if self.own_backups.len() > limits::OWN_BACKUPS_MAX {
+            self.own_backups.pop_first();
+        }
+    }
+
     pub(super) fn set_store(&mut self, location: Option<&String>) {
         self.retention.store.location = location.cloned();
         if location.is_none() {
@@ -51,6 +66,7 @@ impl Catalog {
     }
 
     pub(crate) fn descend_from(&mut self, cluster_id: String) {
+        self.own_backups.clear();
         let ancestors = &mut self.retention.store.ancestors;
         ancestors.insert(0, cluster_id);
         ancestors.truncate(limits::CLUSTER_ANCESTORS_MAX);

@@ -208,6 +208,7 @@ fn data_from_runner(change: &DataChange) -> Vec<BlobId> {
         | DataChange::SetLasting { .. }
         | DataChange::Pin { .. }
         | DataChange::Unpin
+        | DataChange::AnnounceBackup { .. }
         | DataChange::SetAlarm(_)
         | DataChange::Isolate(_)
         | DataChange::Grant { .. } => Vec::new(),

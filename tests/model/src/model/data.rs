@@ -43,6 +43,7 @@ pub(crate) struct Data {
     pub(crate) store: Option<String>,
     pub(crate) lasting: BTreeSet<NodeId>,
     pub(crate) alarm: Alarm,
+    pub(crate) own_backups: Vec<Moment>,
     /// `None` without isolation. The runs of this model have no pools, so its beginning grants nothing.
     pub(crate) grants: Option<Vec<(QueueName, BlobId)>>,
 }
@@ -171,6 +172,11 @@ impl Data {
             D::SetLasting { nodes } => self.lasting.clone_from(nodes),
             D::Pin { blobs } => self.each(blobs, |row| row.pinned = true),
             D::Unpin => self.blobs.iter_mut().for_each(|row| row.pinned = false),
+            D::AnnounceBackup { created, kept_from } => {
+                self.own_backups.retain(|backup| backup >= kept_from && backup != created);
+                self.own_backups.push(*created);
+                self.own_backups.sort();
+            }
             D::SetAlarm(alarm) => self.alarm = *alarm,
             D::Isolate(false) => self.grants = None,
             D::Isolate(true) => self.grants = self.grants.take().or(Some(Vec::new())),

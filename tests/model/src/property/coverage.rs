@@ -53,6 +53,7 @@ variants! { COMMANDS, command_name, Command:
 variants! { DATA, data_name, DataChange:
     Name Retain Charge NameInQueue;
     Hold Lose Forget Renew SetQuota SetStore SetStored GiveUp SetLasting Pin Unpin SetAlarm Isolate Grant
+    AnnounceBackup
 }
 variants! { ACCESS, access_name, AccessChange:
     CreateToken RevokeToken Admit Renew Revoke; RotateGossipKey TrustPods

@@ -218,7 +218,7 @@ impl Dice<'_> {
         let queue = self.queue();
         let name = self.maybe("book".into());
         let data = &self.state.model.data;
-        match self.below(21) {
+        match self.below(22) {
             0 => DataChange::Name { blob, name },
             1 => {
                 let used = data.blobs.iter().map(|row| row.record.used);
@@ -239,6 +239,10 @@ impl Dice<'_> {
             15 => DataChange::Unpin,
             16 => DataChange::Isolate(!self.one_in(4)),
             17..19 => DataChange::Grant { scope: queue, blobs },
+            19 => {
+                let created = Moment(self.of(&[1, 2, 3, 4]));
+                DataChange::AnnounceBackup { created, kept_from: Moment(self.of(&[0, 0, 2, 5])) }
+            }
             _ => {
                 let count = || self.of(&[0, 0, 0, 1, 2]);
                 let lost = count();

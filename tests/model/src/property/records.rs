@@ -49,6 +49,7 @@ fn catalog(machine: &Machine, model: &Model) {
     assert_eq!(catalog.store().blobs, data.ids(|it| it.stored));
     assert_eq!(catalog.store().location, data.store);
     assert_eq!((catalog.lasting(), catalog.alarm()), (&data.lasting, data.alarm));
+    assert!(catalog.own_backups().iter().eq(&data.own_backups));
     assert_eq!(frozen.live_blobs(), model.needed_blobs(false));
     assert_eq!(frozen.essential_blobs(), model.needed_blobs(true));
     // By then only the blobs of the last entry are within their grace.

@@ -1,6 +1,7 @@
 //! Carries out the [rounds](ringrift_cluster::blobs::archiving) of uploads, and the backups and deletions.
 
 mod ancestors;
+mod rival;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -16,6 +17,7 @@ use ringrift_core::time::Moment;
 use ringrift_store::{AccessError, BackupName, Bucket, KnownManifests, Manifest};
 
 use self::ancestors::Uncopied;
+use self::rival::Backups;
 use super::problems::{Concern, Problems};
 use crate::backup;
 use crate::data::{Data, DataError};
@@ -37,6 +39,8 @@ pub(super) struct Memory {
     pub(super) manifests: KnownManifests,
     /// The value of [`Manifest::forked`] in the backups so far.
     pub(super) forked: Option<Moment>,
+    /// The time of the newest backup, whoever wrote it.
+    pub(super) newest: Option<Moment>,
     uncopied: Uncopied,
 }
 
@@ -194,8 +198,19 @@ impl Archive<'_> {
             if !round.is_complete(&stored) {
                 continue;
             }
-            let manifest =
-                Manifest { ancestors: self.ancestors(), forked: Some(forked), blobs: round.needed };
+            let Backups { all, foreign } = self.backups().await?;
+            change_data(
+                self.consensus,
+                vec![archiving::announcement(&self.catalog(), &all, created)],
+            )
+            .await?;
+            let rival = foreign.last().copied();
+            let manifest = Manifest {
+                ancestors: self.ancestors(),
+                forked: Some(forked),
+                rival,
+                blobs: round.needed,
+            };
             let name = BackupName { cluster: self.cluster.clone(), created };
             self.bucket
                 .put_backup(&name, state, &manifest)
@@ -203,6 +218,7 @@ impl Archive<'_> {
                 .context("cannot write a backup")?;
             memory.manifests.add(created, &manifest.blobs);
             memory.forked = Some(forked);
+            memory.newest = all.last().copied().max(Some(created));
             return Ok((name, stored));
         }
         bail!("the store lacks blobs that the backup needs")
@@ -215,6 +231,9 @@ impl Archive<'_> {
         backups_kept: usize,
         memory: &mut Memory,
     ) -> Result<()> {
+        if !self.backups().await?.foreign.is_empty() {
+            return Ok(());
+        }
         let mut outcome = self.bucket.expire(&self.cluster, backups_kept).await;
         let forgotten = archiving::forgotten(&self.catalog(), stored.into_keys());
         let unneeded =

@@ -10,6 +10,8 @@ use anyhow::Result;
 pub(super) enum Concern {
     /// Uploads and backups. They continue when any other kind fails.
     Progress,
+    /// Being the only writer under the cluster's id.
+    Rival,
     /// Writing, reading and deleting a test object.
     Rights,
     /// Copying the blobs of the clusters that this one was restored from.

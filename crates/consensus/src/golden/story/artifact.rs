@@ -4,7 +4,7 @@ use ringrift_core::command::Command;
 use ringrift_core::data::{Alarm, BlobId, DataChange};
 use ringrift_core::event::{DamagePlace, Incident};
 use ringrift_core::queue::artifact::{Artifact, Checkpoint, LogCopy};
-use ringrift_core::time::Span;
+use ringrift_core::time::{Moment, Span};
 
 use super::{Story, claimer, item, name};
 
@@ -56,5 +56,8 @@ impl Story {
             let incident = Incident::Damaged { place, blob: BlobId([0xc7; 32]), copies: 2 };
             self.act(Command::RecordIncident { node: name("node-a"), incident });
         }
+        let change =
+            DataChange::AnnounceBackup { created: Moment(1_700_000_000_000), kept_from: Moment(7) };
+        self.act(Command::ChangeData(change));
     }
 }

@@ -8,7 +8,8 @@
 //! pairs that were played twice. Format 8 adds the progress of notifications, and format 9 adds no part.
 //! Format 10 adds the reservations of nodes, lapsed claims, the parts and uploads of the catalog, the tasks that were cancelled
 //! on a node, declined runs, pinned files, the history of attempts, the outputs and games of pairs, and extended runs.
-//! Format 11 adds the histories of checkpoints, the safety and grants of blobs, provenance, and stopped tests.
+//! Format 11 adds the histories of checkpoints, the safety and grants of blobs, provenance, and stopped tests. Format 12 adds
+//! the times of the cluster's own backups.
 
 use alloc::collections::BTreeMap;
 use alloc::sync::Arc;
@@ -20,8 +21,8 @@ use serde::ser::SerializeTuple as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::command::{
-    FORMAT, FORMAT_10, FORMAT_11, FORMAT_WITH_MODES, FORMAT_WITH_NOTIFICATIONS, FORMAT_WITH_POOLS,
-    FORMAT_WITH_REACTIONS, FORMAT_WITH_TASKS, FORMAT_WITH_TRAINING,
+    FORMAT, FORMAT_10, FORMAT_11, FORMAT_12, FORMAT_WITH_MODES, FORMAT_WITH_NOTIFICATIONS,
+    FORMAT_WITH_POOLS, FORMAT_WITH_REACTIONS, FORMAT_WITH_TASKS, FORMAT_WITH_TRAINING,
 };
 use crate::cow_map::CowMap;
 use crate::id::RunId;
@@ -34,7 +35,7 @@ use crate::training::Training;
 
 /// Parts of a snapshot in each format, from format 1.
 const PARTS: [usize; FORMAT as usize] = [1, 5, 6, 7, 7, 10, 11, 12, 12, 15, 16, PARTS_MAX];
-const PARTS_MAX: usize = 16;
+const PARTS_MAX: usize = 17;
 
 /// A record that is written by the names of its fields, so that it can get more.
 #[derive(Serialize, Deserialize)]
@@ -112,6 +113,9 @@ pub(in crate::machine) fn write<S: Serializer>(
                 checks.filter(|(_, it)| **it != crate::run::RunnerChecks::default()),
             ),
         ))?;
+    }
+    if facts.format >= FORMAT_12 {
+        parts.serialize_element(&facts.catalog.own_backups)?;
     }
     parts.end()
 }
@@ -201,6 +205,10 @@ impl<'de> Visitor<'de> for Parts {
                 checks,
             ) = parts.next_element()?.ok_or_else(|| missing(15))?;
             attach(&mut facts, checks, |ledger| &mut ledger.checks);
+        }
+        if facts.format >= FORMAT_12 {
+            Arc::make_mut(&mut facts.catalog).own_backups =
+                parts.next_element()?.ok_or_else(|| missing(16))?;
         }
         Ok(facts)
     }

@@ -154,3 +154,43 @@ async fn a_worker_with_the_store_uploads_there_itself() {
     assert!(worker.log().lines().any(is_upload), "{}", worker.log());
     assert!(!worker.log().contains("cannot upload"));
 }
+
+#[tokio::test]
+async fn a_copy_of_the_head_deletes_nothing_and_makes_a_restore_ask() {
+    let dir = tempfile::tempdir().unwrap();
+    let flags = "--store bucket --backups-kept 1";
+    let head = StoreNode::start(dir.path(), "head", "", flags).await;
+    head.run("cluster backup --store").await;
+    head.program.signal(Signal::STOP).unwrap();
+    let copied =
+        Command::new("cp").args(["-a", "head", "image"]).current_dir(dir.path()).status().await;
+    assert!(copied.unwrap().success());
+    head.program.signal(Signal::CONT).unwrap();
+    head.run("submit --wait --run-id real -- cp /proc/sys/kernel/random/uuid ringrift-output:net")
+        .await;
+    let backup = json(&typed(&head.http, "cluster backup --store --json").await)["name"].take();
+    let backup = backup.as_str().unwrap();
+    drop(head);
+
+    fs::remove_dir_all(dir.path().join("head")).unwrap();
+    fs::rename(dir.path().join("image"), dir.path().join("head")).unwrap();
+    fs::remove_file(dir.path().join("head.log")).unwrap();
+    let copy = StoreNode::start(dir.path(), "head", "", flags).await;
+    for _ in 0..2 {
+        copy.run("cluster backup --store").await;
+    }
+    for command in ["status", "doctor --no-tasks", "events"] {
+        copy.shows(command, "a copy of this cluster has written backups").await;
+    }
+    drop(copy);
+
+    let restoring = format!("{flags} --restore");
+    let undecided =
+        StoreNode::launch(dir.path(), "undecided", "", &restoring, free_ports().unwrap());
+    undecided.logs(backup).await;
+    assert!(undecided.log().contains("choose with --backup"), "{}", undecided.log());
+    let restored =
+        StoreNode::start(dir.path(), "new", "", &format!("{restoring} --backup {backup}")).await;
+    restored.run(&format!("outputs real {}/outputs", dir.path().display())).await;
+    assert!(dir.path().join("outputs/0/net").exists());
+}
