@@ -1,5 +1,5 @@
 //! Checkpoints, outputs and backups, while nodes are lost, absent, full or leaving, leaders fail, majorities are lost, copies
-//! are damaged, and the store is slow, absent or emptied.
+//! are damaged, and the store is slow, absent, emptied or shared with a copy of the cluster.
 //!
 //! The machine and all decisions are the agent's own; disks, transfers and the store are sets of digests. The log never loses an
 //! entry, since the other worlds cover that. The [checks](oracle) look at the disks, not at the catalog.
@@ -9,6 +9,7 @@ mod leadership;
 mod leaving;
 mod nodes;
 mod oracle;
+mod rival;
 mod store;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -60,6 +61,8 @@ pub(crate) enum Flaw {
     UnnoticedMinority,
     /// A node confirms its copy to a leaving one without a check.
     UncheckedCopy,
+    /// A leader takes all backups under its cluster's id for its own.
+    UnnoticedRival,
 }
 
 pub(crate) struct Fleet {
@@ -130,6 +133,7 @@ impl Fleet {
             }
             self.keep_copies()?;
             self.archive()?;
+            self.step_rival()?;
         }
         self.check_end()
     }
@@ -273,6 +277,7 @@ mod tests {
             (Flaw::DeadHolders, "leaves with the last copy"),
             (Flaw::TrustedRecord, "leaves with the last copy"),
             (Flaw::UncheckedCopy, "leaves with the last copy"),
+            (Flaw::UnnoticedRival, "the backups of another history"),
             (Flaw::UnnoticedMinority, "although a survivor has room"),
         ] {
             let mut failures =

@@ -150,6 +150,21 @@ impl Fleet {
         Ok(())
     }
 
+    /// The leader cleans up if it is the only writer, and only then.
+    pub(super) fn check_deletion(&self) -> Checked {
+        let is_shared = self.store.rival.as_ref().is_some_and(|rival| !rival.backups.is_empty());
+        let at = self.now.0 / 1_000;
+        match (is_shared, self.may_delete(&self.machine)) {
+            (true, true) => {
+                Err(format!("at {at} s, the leader deletes beside the backups of another history"))
+            }
+            (false, false) => {
+                Err(format!("at {at} s, the leader takes its own backups for foreign"))
+            }
+            (true, false) | (false, true) => Ok(()),
+        }
+    }
+
     /// A rental does not run up a bill while a survivor could take its blobs.
     pub(super) fn check_stay(&self, name: &NodeId) -> Checked {
         let voters = self.voters();

@@ -11,9 +11,10 @@ use ringrift_store::{BackupName, Manifest};
 
 use super::nodes::Host;
 use super::oracle::Promises;
+use super::rival::Rival;
 use super::{Checked, Flaw, Fleet};
 
-const BACKUP_PERIOD: Span = Span::seconds(120);
+pub(super) const BACKUP_PERIOD: Span = Span::seconds(120);
 const BACKUPS_KEPT: usize = 8;
 /// Without faults, even a slow store has a backup that is at most this old.
 const BACKUP_AGE_MAX: Span = Span::seconds(900);
@@ -36,6 +37,7 @@ pub(super) struct Store {
     pub(super) damaged: BTreeSet<BlobId>,
     pub(super) ever_damaged: BTreeSet<BlobId>,
     backups: VecDeque<Backup>,
+    pub(super) rival: Option<Rival>,
     /// The newest backups of ancestors and rehearsals.
     others: Vec<History>,
     /// The origin of the living cluster.
@@ -60,6 +62,19 @@ struct Backup {
 impl Store {
     pub(super) fn has(&self, id: BlobId) -> bool {
         self.blobs.contains_key(&id) && !self.damaged.contains(&id)
+    }
+
+    /// The times of the backups under the cluster's id, whoever wrote them.
+    pub(super) fn backup_times(&self) -> BTreeSet<Moment> {
+        let mut times =
+            BTreeSet::from_iter(self.backups.iter().map(|backup| backup.history.name.created));
+        times.extend(self.rival.iter().flat_map(|rival| &rival.backups));
+        times
+    }
+
+    /// The time of the living cluster's newest backup.
+    pub(super) fn newest_backup(&self) -> Option<Moment> {
+        self.backups.back().map(|backup| backup.history.name.created)
     }
 
     pub(super) fn listed(&self) -> Vec<BlobId> {
@@ -99,13 +114,14 @@ fn origin(History { name, manifest, .. }: &History) -> Lineage {
 impl Fleet {
     pub(super) fn disturb_store(&mut self) -> Checked {
         let store = &mut self.store;
-        match self.chance.below(11) {
+        match self.chance.below(12) {
             _ if store.link == Link::NoStore => {}
             0 => {
                 store.blobs.clear();
                 store.damaged.clear();
                 store.backups.clear();
                 store.others.clear();
+                store.rival = None;
                 self.spoiled_at = Some(self.now);
             }
             1 => {
@@ -116,6 +132,7 @@ impl Fleet {
             }
             2 => return self.restore(),
             3 => self.damage_store(),
+            4 => self.toggle_rival(),
             _ => {
                 store.link =
                     [Link::Fast, Link::Slow, Link::Slow, Link::Absent][self.chance.below(4)]
@@ -136,7 +153,7 @@ impl Fleet {
             self.troubled_at = self.now;
             return Ok(());
         }
-        let last = self.store.backups.back().map(|backup| backup.history.name.created);
+        let last = self.store.newest_backup();
         if self.now.since(last.unwrap_or_default().max(self.troubled_at)) > BACKUP_AGE_MAX {
             return Err(format!("at {:?}, the last backup is of {last:?}", self.now));
         }
@@ -170,8 +187,17 @@ impl Fleet {
                 return Ok(());
             }
             backup.history.manifest.blobs = round.needed;
+            let created = backup.history.name.created;
+            self.change([archiving::announcement(
+                self.machine.catalog(),
+                &self.store.backup_times(),
+                created,
+            )])?;
             self.store.backups.push_back(backup);
-            self.expire();
+            self.check_deletion()?;
+            if self.may_delete(&self.machine) {
+                self.expire();
+            }
             self.store.backups.iter().try_for_each(|backup| self.check_backup(backup))?;
         }
         Ok(())
@@ -248,6 +274,7 @@ impl Fleet {
         self.store.origin = origin(&history);
         self.store.backups = VecDeque::new();
         self.store.underway = None;
+        self.store.rival = None;
         self.machine = machine;
         self.promises = promises;
         let gone = self.hosts_where(|_| true);
