@@ -140,6 +140,22 @@ impl Data {
         }
     }
 
+    /// Fetches a blob from holders behind NAT, to which only replicas have a way. A full leader passes it on without keeping it.
+    /// Returns `cause` if that fails too. The caller has the blob's lock.
+    pub(super) async fn copy_through_leader(
+        &self,
+        id: BlobId,
+        cause: DataError,
+    ) -> Result<(), DataError> {
+        let Ok(Some(leader)) = self.other_leader().await else { return Err(cause) };
+        let content = match self.ask_until_done(&leader, id, "sync").await {
+            Ok(()) => return self.copy_from(id, vec![leader], PageCache::Keep).await,
+            Err(_maybe_full) => self.stream_from(&leader, id).await,
+        };
+        let Some(content) = content else { return Err(cause) };
+        if self.download(content, id).await? { Ok(()) } else { Err(cause) }
+    }
+
     pub(super) async fn stream_from(&self, member: &Member, id: BlobId) -> Option<Content> {
         self.call(member, Method::GET, &format!("/data/{id}/content")).await.ok()
     }

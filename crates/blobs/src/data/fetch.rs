@@ -231,7 +231,14 @@ impl Data {
     async fn copy_from_others(&self, id: BlobId, cache: PageCache) -> Result<bool, DataError> {
         let from_holders = async {
             let (holders, has_room) = self.sources(id).await?;
-            self.copy_from(id, holders, cache).await.map(|()| has_room)
+            let has_hidden_holder = holders.iter().any(|holder| holder.link == Link::Relay);
+            match self.copy_from(id, holders, cache).await {
+                Err(cause @ DataError::Unavailable(_)) if has_hidden_holder => {
+                    Box::pin(self.copy_through_leader(id, cause)).await?;
+                }
+                outcome => outcome?,
+            }
+            Ok::<_, DataError>(has_room)
         };
         match from_holders.await {
             Err(cause @ (DataError::Lost(_) | DataError::Unavailable(_))) => {

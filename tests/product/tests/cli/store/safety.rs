@@ -125,6 +125,22 @@ async fn a_full_leader_streams_to_and_from_the_store_and_holds_up_no_departure()
 }
 
 #[tokio::test]
+async fn a_full_head_passes_a_checkpoint_between_workers_behind_nat() {
+    let dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
+    let head = StoreNode::start(dir.path(), "head", "", "--slots 0 --disk-limit 1").await;
+    let _first = head.worker("first", "--behind-nat").await;
+    let script = r#"cat "$RINGRIFT_CHECKPOINT/step"; echo seven >"$RINGRIFT_CHECKPOINT/step"; ringrift checkpoint; exit 1"#;
+    fs::write(dir.path().join("step.sh"), script).unwrap();
+    let submit =
+        format!("submit --wait --run-id train --cwd {} -- sh step.sh", dir.path().display());
+    head.log_after(&submit).await;
+    head.run("drain first").await;
+    let _second = head.worker("second", "--behind-nat").await;
+    assert!(head.log_after("retry train --wait").await.starts_with("seven\n"));
+    assert!(!head.disk.join("data/blobs").exists());
+}
+
+#[tokio::test]
 async fn a_leaving_node_replaces_objects_that_have_vanished_from_the_store() {
     let dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
     let head =
