@@ -5,6 +5,7 @@ pub mod archiving;
 pub mod handover;
 pub mod last_seen;
 pub mod placement;
+pub mod release;
 pub mod risk;
 
 use alloc::vec::Vec;

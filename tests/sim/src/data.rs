@@ -9,6 +9,7 @@ mod leadership;
 mod leaving;
 mod nodes;
 mod oracle;
+mod release;
 mod rival;
 mod store;
 
@@ -63,6 +64,10 @@ pub(crate) enum Flaw {
     UncheckedCopy,
     /// A leader takes all backups under its cluster's id for its own.
     UnnoticedRival,
+    /// The leader releases a spare copy by the catalog's record of the store.
+    ReleaseByRecord,
+    /// A node confirms a copy while it asks to drop it.
+    MutualRelease,
 }
 
 pub(crate) struct Fleet {
@@ -131,6 +136,7 @@ impl Fleet {
             for name in Vec::from_iter(self.hosts.keys().cloned()) {
                 self.step_host(&name)?;
             }
+            self.drop_spare_copies()?;
             self.keep_copies()?;
             self.archive()?;
             self.step_rival()?;
@@ -278,6 +284,8 @@ mod tests {
             (Flaw::TrustedRecord, "leaves with the last copy"),
             (Flaw::UncheckedCopy, "leaves with the last copy"),
             (Flaw::UnnoticedRival, "the backups of another history"),
+            (Flaw::ReleaseByRecord, "drops a copy"),
+            (Flaw::MutualRelease, "drops a copy"),
             (Flaw::UnnoticedMinority, "although a survivor has room"),
         ] {
             let mut failures =

@@ -139,7 +139,8 @@ impl Placer {
     }
 }
 
-/// The blobs that the leader must have copied. Replaced checkpoints need no lasting node.
+/// The blobs that the leader must have copied. Replaced checkpoints need no lasting node. A stored blob needs no further copy,
+/// or a [released](super::release) one would come back.
 #[must_use]
 pub fn shortfalls(
     facts: &Frozen,
@@ -153,7 +154,7 @@ pub fn shortfalls(
     let mut shortfalls = Vec::new();
     for (id, blob) in catalog.blobs() {
         let copies = blob.holders.intersection(alive).count();
-        if copies == 0 {
+        if copies == 0 || catalog.store().blobs.contains(id) {
             continue;
         }
         let must_last = !lasting.is_empty() && !catalog.is_safe(id, &lasting) && live.contains(id);

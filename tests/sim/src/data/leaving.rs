@@ -156,6 +156,7 @@ impl Fleet {
                     if host.departure.is_some() || (host.is_full && !host.disk.contains(&id)) {
                         continue;
                     }
+                    self.promise(&node, id);
                     if has_leader {
                         self.hold(&node, id)?;
                     } else {

@@ -36,6 +36,8 @@ pub(super) struct Host {
     pub(super) generation: u64,
     pub(super) last_seen: LastSeen,
     pub(super) departure: Option<Departure>,
+    /// When it last confirmed each copy to a leaving node.
+    pub(super) promised: BTreeMap<BlobId, Moment>,
 }
 
 impl Host {
