@@ -207,6 +207,7 @@ fn data_and_loops(t: &RouteTable) -> OpenApiRouter<AppState> {
         .routes(t.local(routes!(data::feeder)))
         .routes(t.leader(routes!(data::report)))
         .routes(t.leader(routes!(data::compare)))
+        .routes(t.leader(routes!(data::release)))
         .routes(t.leader(routes!(trainings::start, trainings::list)))
         .routes(t.leader(routes!(trainings::show, trainings::forget)))
         .routes(t.leader(routes!(claims::programs)))

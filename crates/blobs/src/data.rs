@@ -12,6 +12,7 @@ mod last_seen;
 mod objects;
 mod place;
 mod remote;
+mod spare;
 mod store;
 mod transfer;
 mod trees;
@@ -285,12 +286,14 @@ impl Data {
         let stored = watch::Sender::new(Vec::new());
         let so_far = || stored.borrow().clone();
         let storing = async {
+            let mut pins = Vec::new();
             for content in contents {
                 let name = format!("new-{:016x}", getrandom::u64().map_err(io::Error::other)?);
                 let partial = Arc::new(self.on_disk(|store| store.partial(name)).await?);
                 let written = self.write(content, source, &partial).await;
                 partial.discard();
                 let id = written?;
+                pins.push(self.0.store.pin(id));
                 stored.send_modify(|all| all.push(id));
                 insist(|| self.report(vec![id])).await?;
                 if let Err(error) = self.place_new(id, source).await {
@@ -445,10 +448,10 @@ impl Data {
     }
 
     /// Removes the blobs that the cluster has forgotten, and corrects the catalog, such as after this node was away. Also reports
-    /// damaged copies. Never returns.
+    /// damaged copies, and drops spare ones when the disk is near its limit. Never returns.
     pub fn keep_disk_and_catalog_equal(&self) -> BoxFuture<'_, ()> {
         Box::pin(async move {
-            tokio::join!(self.keep_comparing(), self.report_damage());
+            tokio::join!(self.keep_comparing(), self.report_damage(), self.keep_room());
         })
     }
 

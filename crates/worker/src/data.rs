@@ -44,6 +44,8 @@ pub trait TaskData: Debug + Send + Sync {
     fn resolve(&self, blob: BlobId) -> BoxFuture<'_, Result<Input, InputError>>;
     /// The path of a file with the paths of all blobs that a blob lists, once they are on this node.
     fn list(&self, blob: BlobId) -> BoxFuture<'_, Result<Input, InputError>>;
+    /// Keeps all blobs from before this agent's start while the result lives, since an adopted task may use any of them.
+    fn pin_inherited(&self) -> Arc<()>;
     /// Creates `into` as a writable copy of a stored directory, for this user and group id. Tasks must not be able to write in the
     /// parent of `into`.
     fn unpack(
@@ -74,7 +76,7 @@ pub trait TaskData: Debug + Send + Sync {
 pub struct Input {
     /// Its file or directory.
     pub path: PathBuf,
-    /// Its directories stay in the node's cache while these live.
+    /// Its files and directories stay on the node while these live.
     pub pins: Vec<Arc<()>>,
 }
 

@@ -435,6 +435,7 @@ pub(super) async fn go_on(
     reporter: &Reporter,
 ) -> ItemEnd {
     let _in_use = runners.workspaces.pin(&note.workspaces);
+    let _inputs = runners.data.as_ref().map(|data| data.pin_inherited());
     let work_id = note.work_id;
     let mut attempt = runners.noted(&note);
     let uploads =

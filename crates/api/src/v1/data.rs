@@ -450,3 +450,32 @@ pub(crate) async fn compare(
     let to_report = unlisted.iter().chain(&missing).map(ToString::to_string).collect();
     Ok(Json(Compared { unknown, to_report }))
 }
+
+/// For agents: a node that is short of room offers to drop its copies of blobs. The reply names those that it may delete.
+#[utoipa::path(
+    post, path = "/nodes/{node_id}/data/release", operation_id = "data_release", tag = "data",
+    params(("node_id" = String, Path, description = "The node.")),
+    request_body = Digests,
+    responses((status = 200, body = Digests), (status = "default", body = Problem))
+)]
+pub(crate) async fn release(
+    State(app): State<AppState>,
+    Path(node_id): Path<String>,
+    JsonBody(Digests { blobs }): JsonBody<Digests>,
+) -> Answer<Digests> {
+    let node: NodeId = convert::id("node_id", &node_id)?;
+    if blobs.len() > limits::BATCH_ITEMS_MAX {
+        return Err(Failure::invalid(
+            "blobs",
+            format!("may name {} blobs", limits::BATCH_ITEMS_MAX),
+        ));
+    }
+    let catalog = app.requests.view(|machine| Arc::clone(machine.catalog())).await?;
+    let blobs = app.port.data.confirm_spare(&node, blobs, &catalog).await;
+    if !blobs.is_empty() {
+        // A deposed leader cannot commit this, and so releases no copy.
+        let change = DataChange::Lose { node, blobs: blobs.clone() };
+        app.requests.commit(Command::ChangeData(change)).await?;
+    }
+    Ok(Json(Digests { blobs }))
+}

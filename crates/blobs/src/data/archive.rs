@@ -50,10 +50,10 @@ impl Data {
 
     fn read_here(&self, id: BlobId, first_block: u64) -> Content {
         let blocks = futures::stream::try_unfold(
-            (self.clone(), first_block),
-            move |(data, number)| async move {
+            (self.clone(), first_block, self.0.store.pin(id)),
+            move |(data, number, pin)| async move {
                 let block = data.block(id, number).await.map_err(io::Error::other)?;
-                Ok(block.map(|block| (Bytes::from(block), (data, number + 1))))
+                Ok(block.map(|block| (Bytes::from(block), (data, number + 1, pin))))
             },
         );
         blocks.boxed()

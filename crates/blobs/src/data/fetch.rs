@@ -203,6 +203,7 @@ impl Data {
     /// Brings a blob to this node, unless a whole copy is here. The caller does not wait until the catalog knows the new copy.
     pub fn fetch(&self, id: BlobId) -> BoxFuture<'_, Result<PathBuf, DataError>> {
         Box::pin(async move {
+            let _not_dropped = self.0.store.pin(id);
             if self.copy_to_disk(id, PageCache::Keep).await? {
                 let place = Arc::clone(&self.0.reports).acquire_owned().await;
                 let data = self.clone();
@@ -211,6 +212,8 @@ impl Data {
                     drop(place);
                 });
             }
+            // The caller's time to open the file begins now.
+            drop(self.0.store.pin(id));
             Ok(self.0.store.path(id))
         })
     }
@@ -262,7 +265,9 @@ impl Data {
                 let action = if needs_spare_room { "sync?spare=true" } else { "sync" };
                 return Ok(self.ask_to(&member, id, action).await?.done);
             }
-            if needs_spare_room && self.0.store.bytes(id).is_none() {
+            if !needs_spare_room {
+                self.0.store.promise(id);
+            } else if self.0.store.bytes(id).is_none() {
                 let percent = disk::limit_with_headroom(self.0.disk_limit);
                 self.on_disk(move |store| store.check_room(0, percent)).await?;
             }
@@ -279,6 +284,7 @@ impl Data {
         from: &'a NodeId,
     ) -> BoxFuture<'a, Result<bool, DataError>> {
         Box::pin(async move {
+            self.0.store.promise(id);
             match timeout(SYNC_WAIT, self.copy_here(id, Some(self.member(from)?))).await {
                 Ok(copied) => copied.map(|()| true),
                 Err(_goes_on) => Ok(false),
@@ -375,6 +381,10 @@ impl TaskData for Data {
 
     fn list(&self, blob: BlobId) -> BoxFuture<'_, Result<Input, InputError>> {
         Box::pin(self.0.trees.list(self, blob))
+    }
+
+    fn pin_inherited(&self) -> Arc<()> {
+        self.0.store.pin_inherited()
     }
 
     fn unpack(

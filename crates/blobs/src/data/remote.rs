@@ -123,6 +123,10 @@ impl TaskData for RemoteData {
         Box::pin(self.trees.list(self, blob))
     }
 
+    fn pin_inherited(&self) -> Arc<()> {
+        self.store.pin_inherited()
+    }
+
     fn unpack(
         &self,
         tree: BlobId,

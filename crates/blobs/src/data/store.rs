@@ -9,6 +9,7 @@
 //! ```
 
 mod checks;
+mod uses;
 
 use std::collections::BTreeSet;
 use std::fs::{self, File, Permissions};
@@ -27,6 +28,7 @@ use rustix::fs::{Advice, fadvise};
 
 use self::checks::Checks;
 pub(super) use self::checks::Condition;
+use self::uses::Uses;
 use super::blocks::{BLOCK_BYTES, BLOCK_LENGTH, Blocks, NewBlocks};
 
 /// A write leaves this much free, for the log of the agent.
@@ -39,13 +41,14 @@ const BLOB_MODE: u32 = 0o555;
 
 /// Cheap to clone.
 #[derive(Debug, Clone)]
-pub(super) struct Store(Arc<Path>, Arc<Checks>);
+pub(super) struct Store(Arc<Path>, Arc<Checks>, Arc<Uses>);
 
 impl Store {
     /// The folders are made at the first write.
     pub(super) fn new(root: PathBuf) -> Self {
         // Tasks run in other folders.
-        Self(std::path::absolute(&root).unwrap_or(root).into(), Arc::new(Checks::new()))
+        let root = std::path::absolute(&root).unwrap_or(root);
+        Self(root.into(), Arc::new(Checks::new()), Arc::new(Uses::new()))
     }
 
     fn file(&self, folder: &str, id: BlobId) -> PathBuf {
@@ -87,6 +90,11 @@ impl Store {
             self.0.display()
         );
         Err(io::Error::new(io::ErrorKind::StorageFull, text))
+    }
+
+    /// Whether [`Self::check_room`] refuses even an empty blob. A node without blobs gets no folders from this.
+    pub(super) fn is_over(&self, percent: u8) -> bool {
+        self.0.is_dir() && (disk::used(&self.0) > percent || disk::free(&self.0) < SPARE_BYTES)
     }
 
     /// Opens a partial file with all that it has.
@@ -220,9 +228,11 @@ impl Store {
         {
             let _gone = fs::remove_file(&stale).or_else(|_| fs::remove_dir_all(&stale));
         }
-        entries("blobs")
+        let here: BTreeSet<BlobId> = entries("blobs")
             .filter_map(|entry| BlobId::of_digits(entry.file_name().to_str()?))
-            .collect()
+            .collect();
+        self.forget_other_uses(&here);
+        here
     }
 }
 
@@ -301,9 +311,13 @@ fn damaged() -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, "the file does not have its digest any more")
 }
 
+fn written_at(path: &Path) -> Option<Moment> {
+    let seconds = u64::try_from(fs::metadata(path).ok()?.mtime()).ok()?;
+    Some(Moment(Span::seconds(seconds).0))
+}
+
 fn is_older(path: &Path, age: Span, now: Moment) -> bool {
-    let written = fs::metadata(path).ok().and_then(|facts| u64::try_from(facts.mtime()).ok());
-    written.is_some_and(|seconds| now.since(Moment(Span::seconds(seconds).0)) > age)
+    written_at(path).is_some_and(|written| now.since(written) > age)
 }
 
 #[cfg(test)]

@@ -150,11 +150,13 @@ impl Trees {
         }
         self.on_disk(move |store| {
             let mut inputs = Vec::new();
-            for (id, pin, stamp) in known {
+            for (id, tree_pin, stamp) in known {
+                let mut pins = vec![store.pin(id)];
+                pins.extend(tree_pin);
                 inputs.push(if stamp.is_some() && store.tree_stamp(id) == stamp {
-                    Some(Input { path: store.tree(id), pins: Vec::from_iter(pin) })
+                    Some(Input { path: store.tree(id), pins })
                 } else if store.is_unchanged_file(id) {
-                    Some(Input { path: store.path(id), pins: Vec::new() })
+                    Some(Input { path: store.path(id), pins })
                 } else {
                     None
                 });
@@ -174,11 +176,13 @@ impl Trees {
         if let Some(input) = self.unchanged(&[id]).await?.pop().flatten() {
             return Ok(input);
         }
+        let mut pins = vec![self.store.pin(id)];
         let _not_evicted = self.cache().pin(id);
         let Some(tree) = self.open(data, id).await? else {
             self.store.mark_plain(id);
-            return Ok(Input { path: self.store.path(id), pins: Vec::new() });
+            return Ok(Input { path: self.store.path(id), pins });
         };
+        let _parts = self.pin_parts(&tree);
         let bytes = disk_bytes(&tree);
         let is_unpacked = self.store.has_tree(id);
         if is_unpacked {
@@ -203,7 +207,7 @@ impl Trees {
             Ok((stamp, alone))
         };
         let (stamp, _alone) = self.on_disk(work).await?;
-        let pins = Vec::from_iter(self.cache().add(id, bytes, stamp));
+        pins.extend(self.cache().add(id, bytes, stamp));
         Ok(Input { path: self.store.tree(id), pins })
     }
 
@@ -219,11 +223,17 @@ impl Trees {
             .open(data, id)
             .await?
             .ok_or_else(|| InputError::Wrong(format!("{id} is a file, not a directory")))?;
+        let _parts = self.pin_parts(&tree);
         self.prepare(data, &tree).await?;
         self.on_disk(move |store| {
             tree.unpack(&into, Access::Writable(owner), |part| File::open(store.path(part)))
         })
         .await
+    }
+
+    fn pin_parts(&self, tree: &StoredSnapshot) -> Vec<Arc<()>> {
+        let parts: BTreeSet<BlobId> = BTreeSet::from_iter(tree.parts());
+        parts.into_iter().map(|part| self.store.pin(part)).collect()
     }
 
     /// Makes room for a tree, and fetches its parts.
@@ -249,6 +259,7 @@ impl Trees {
 
     /// See [`TaskData::list`].
     pub(super) async fn list(&self, data: &dyn TaskData, id: BlobId) -> Result<Input, InputError> {
+        let list_pin = self.store.pin(id);
         let blobs = listed(id, data.input(id).await?).await?;
         let unchanged = self.unchanged(&blobs).await?;
         let inputs = futures::stream::iter(blobs.into_iter().zip(unchanged)).map(
@@ -260,10 +271,11 @@ impl Trees {
             },
         );
         let inputs: Vec<Input> = inputs.buffered(AT_ONCE_MAX).try_collect().await?;
-        let (paths, pins): (Vec<_>, Vec<_>) =
+        let (paths, mut pins): (Vec<_>, Vec<_>) =
             inputs.into_iter().map(|it| (it.path, it.pins)).unzip();
         let _alone = self.locks.take(id).await;
         let path = self.on_disk(move |store| store.write_list(id, &paths)).await?;
+        pins.push(vec![list_pin]);
         Ok(Input { path, pins: pins.concat() })
     }
 }

@@ -60,7 +60,7 @@ fn leaving(time_left: Span) -> Option<DrainRequest> {
 
 /// Percentage points below its limit at which a disk counts as usable again, so that a node does not come and go with
 /// each file.
-const DISK_SLACK: u8 = 2;
+pub const DISK_SLACK: u8 = 2;
 
 /// The state of a node, as its own agent sees it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -123,6 +123,7 @@ pub const ROUTES: &[Route] = &[
     route("PUT", "/nodes/{node_id}/capacity", &[OwnNode], Harmless),
     settling("POST", "/nodes/{node_id}/data", &[Peer], Harmless),
     route("POST", "/nodes/{node_id}/data/compare", &[Runner, Peer], Harmless),
+    settling("POST", "/nodes/{node_id}/data/release", &[Peer], Harmless),
     route("DELETE", "/nodes/{node_id}/drain", &[OwnNode], Harmless),
     route("PUT", "/nodes/{node_id}/drain", &[OwnNode], Harmless),
     route("POST", "/nodes/{node_id}/incidents", &[Peer], InSession),

@@ -141,6 +141,35 @@ async fn a_full_head_passes_a_checkpoint_between_workers_behind_nat() {
 }
 
 #[tokio::test]
+async fn a_full_node_drops_its_copy_only_once_the_store_really_has_the_blob() {
+    let dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
+    let head =
+        StoreNode::start(dir.path(), "head", "", "--slots 0 --disk-limit 1 --store bucket").await;
+    let worker = head.worker("worker", "").await;
+    fs::write(dir.path().join("model"), "weights").unwrap();
+    let digest = worker.run(&format!("data put {}/model", dir.path().display())).await;
+    head.run("cluster backup --store").await;
+    let cluster = fs::read_dir(dir.path().join("bucket")).unwrap().next().unwrap().unwrap().path();
+    for object in fs::read_dir(cluster.join("blobs")).unwrap() {
+        fs::remove_file(object.unwrap().path()).unwrap();
+    }
+    // A full node takes no copies, so the file moves by hand. Its new node reports it at its first comparison.
+    let copy = dir.path().join("full/data/blobs").join(digest.trim_start_matches("blake3:"));
+    fs::create_dir_all(copy.parent().unwrap()).unwrap();
+    fs::rename(worker.blob(&digest), &copy).unwrap();
+    let full = head.worker("full", "--disk-limit 1").await;
+    // Files from before an agent's start wait a minute for adopted tasks.
+    let later =
+        fs::metadata(&full.program.log).unwrap().modified().unwrap() + Duration::from_secs(1);
+    fs::File::open(&copy).unwrap().set_modified(later).unwrap();
+    let look =
+        || async { if copy.exists() { Err("it is there".to_owned()) } else { Ok(Some(())) } };
+    wait_for("the copy to go", LIMIT, look).await.unwrap();
+    head.run(&format!("data get {digest} {}/again", dir.path().display())).await;
+    assert_eq!(fs::read_to_string(dir.path().join("again")).unwrap(), "weights");
+}
+
+#[tokio::test]
 async fn a_leaving_node_replaces_objects_that_have_vanished_from_the_store() {
     let dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
     let head =
