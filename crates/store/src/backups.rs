@@ -17,6 +17,7 @@ use super::{Bucket, Content, KnownManifests, page};
 const BACKUPS: &str = "backups";
 const STATE: &str = "backup";
 const MANIFEST: &str = "json";
+const MARK: &str = "announced";
 
 /// Written as `ringrift-1f2e3d4c/2026-12-24T18-00-00.000Z`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -85,6 +86,23 @@ impl Bucket {
     /// The complete backups of a cluster, the oldest first.
     pub async fn backups(&self, cluster: &str) -> io::Result<Vec<BackupName>> {
         self.names(cluster, MANIFEST).await
+    }
+
+    /// As [`Self::backups`], and by the same listing the time of the earliest [mark](Self::mark).
+    pub async fn backups_and_mark(
+        &self,
+        cluster: &str,
+    ) -> io::Result<(Vec<BackupName>, Option<Moment>)> {
+        let files = self.list(cluster, BACKUPS).await?;
+        let backups = files.keys().filter_map(|file| BackupName::of_file(cluster, file, MANIFEST));
+        let mark = files.keys().find_map(|file| BackupName::of_file(cluster, file, MARK));
+        Ok((backups.collect(), mark.map(|name| name.created)))
+    }
+
+    /// Notes that this backup and all later ones are announced in the log of their writer.
+    pub async fn mark(&self, name: &BackupName) -> io::Result<()> {
+        self.put(&name.cluster, self.backup_path(name, MARK), 0, futures::stream::empty().boxed())
+            .await
     }
 
     /// The complete backups of all clusters, the oldest first.

@@ -4,6 +4,7 @@
 //! CLUSTER/blobs/3f9c...          the bytes of a blob
 //! CLUSTER/backups/TIME.backup    the replicated state
 //! CLUSTER/backups/TIME.json      its manifest, written last and deleted first
+//! CLUSTER/backups/TIME.announced  empty; the log knows all backups from this time on
 //! CLUSTER/check-NODE             exists while the leader tests its rights
 //! ```
 

@@ -108,11 +108,18 @@ pub fn corrections(catalog: &Catalog, listing: &Listing) -> Vec<DataChange> {
 /// Those of the listed backups that this cluster did not write. While there is one, the leader must delete nothing: its writer
 /// has the same cluster id but another history, and so needs other blobs.
 ///
-/// `catalog` must be from after the listing. Backups from before the first announcement count as own.
+/// `catalog` must be from after the listing. Backups from before the first announcement count as own. `marked` is the time of
+/// that announcement by the store, since a copy of a disk may be older than it.
 #[must_use]
-pub fn foreign_backups(catalog: &Catalog, listed: &BTreeSet<Moment>) -> BTreeSet<Moment> {
+pub fn foreign_backups(
+    catalog: &Catalog,
+    listed: &BTreeSet<Moment>,
+    marked: Option<Moment>,
+) -> BTreeSet<Moment> {
     let own = catalog.own_backups();
-    let Some(first) = own.first() else { return BTreeSet::new() };
+    let Some(first) = own.first().copied().into_iter().chain(marked).min() else {
+        return BTreeSet::new();
+    };
     listed.range(first..).filter(|backup| !own.contains(*backup)).copied().collect()
 }
 

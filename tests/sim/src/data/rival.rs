@@ -20,10 +20,7 @@ pub(super) struct Rival {
 impl Fleet {
     /// Starts a copy, or stops it and removes its backups.
     pub(super) fn toggle_rival(&mut self) {
-        // Before the first announcement, no backup can be told to be foreign.
-        let can_tell =
-            self.machine.format() >= FORMAT_12 && !self.machine.catalog().own_backups().is_empty();
-        if self.store.rival.take().is_none() && can_tell {
+        if self.store.rival.take().is_none() && self.machine.format() >= FORMAT_12 {
             self.store.rival = Some(Rival {
                 machine: self.machine.clone(),
                 begun: self.now,
@@ -35,7 +32,12 @@ impl Fleet {
     /// Whether the leader of this machine may clean up.
     pub(super) fn may_delete(&self, machine: &Machine) -> bool {
         self.flaw == Some(Flaw::UnnoticedRival)
-            || archiving::foreign_backups(machine.catalog(), &self.store.backup_times()).is_empty()
+            || archiving::foreign_backups(
+                machine.catalog(),
+                &self.store.backup_times(),
+                self.store.marked,
+            )
+            .is_empty()
     }
 
     pub(super) fn step_rival(&mut self) -> Checked {
@@ -54,6 +56,7 @@ impl Fleet {
         rival.backups.insert(created);
 
         let machine = rival.machine.clone();
+        self.store.marked.get_or_insert(created);
         let has_diverged = self
             .store
             .newest_backup()

@@ -38,6 +38,8 @@ pub(super) struct Store {
     pub(super) ever_damaged: BTreeSet<BlobId>,
     backups: VecDeque<Backup>,
     pub(super) rival: Option<Rival>,
+    /// The time of the first announced backup under the cluster's id.
+    pub(super) marked: Option<Moment>,
     /// The newest backups of ancestors and rehearsals.
     others: Vec<History>,
     /// The origin of the living cluster.
@@ -121,6 +123,7 @@ impl Fleet {
                 store.damaged.clear();
                 store.backups.clear();
                 store.others.clear();
+                store.marked = None;
                 store.rival = None;
                 self.spoiled_at = Some(self.now);
             }
@@ -193,6 +196,9 @@ impl Fleet {
                 &self.store.backup_times(),
                 created,
             )])?;
+            if self.machine.catalog().own_backups().contains(&created) {
+                self.store.marked.get_or_insert(created);
+            }
             self.store.backups.push_back(backup);
             self.check_deletion()?;
             if self.may_delete(&self.machine) {
@@ -275,6 +281,7 @@ impl Fleet {
         self.store.backups = VecDeque::new();
         self.store.underway = None;
         self.store.rival = None;
+        self.store.marked = None;
         self.machine = machine;
         self.promises = promises;
         let gone = self.hosts_where(|_| true);

@@ -17,7 +17,6 @@ use ringrift_core::time::Moment;
 use ringrift_store::{AccessError, BackupName, Bucket, KnownManifests, Manifest};
 
 use self::ancestors::Uncopied;
-use self::rival::Backups;
 use super::problems::{Concern, Problems};
 use crate::backup;
 use crate::data::{Data, DataError};
@@ -198,27 +197,23 @@ impl Archive<'_> {
             if !round.is_complete(&stored) {
                 continue;
             }
-            let Backups { all, foreign } = self.backups().await?;
-            change_data(
-                self.consensus,
-                vec![archiving::announcement(&self.catalog(), &all, created)],
-            )
-            .await?;
-            let rival = foreign.last().copied();
+            let name = BackupName { cluster: self.cluster.clone(), created };
+            let backups = self.backups().await?;
+            self.announce(&name, &backups).await?;
+            let rival = backups.foreign.last().copied();
             let manifest = Manifest {
                 ancestors: self.ancestors(),
                 forked: Some(forked),
                 rival,
                 blobs: round.needed,
             };
-            let name = BackupName { cluster: self.cluster.clone(), created };
             self.bucket
                 .put_backup(&name, state, &manifest)
                 .await
                 .context("cannot write a backup")?;
             memory.manifests.add(created, &manifest.blobs);
             memory.forked = Some(forked);
-            memory.newest = all.last().copied().max(Some(created));
+            memory.newest = backups.all.last().copied().max(Some(created));
             return Ok((name, stored));
         }
         bail!("the store lacks blobs that the backup needs")
