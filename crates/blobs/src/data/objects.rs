@@ -9,10 +9,10 @@ use futures::{StreamExt as _, TryStreamExt as _};
 use ringrift_consensus::Consensus;
 use ringrift_core::command::Command;
 use ringrift_core::data::{BlobId, DataChange};
-use ringrift_store::Bucket;
+use ringrift_store::{Bucket, OUTAGE};
 use ringrift_wire::store::DamagePlace;
 
-use super::{Data, DataError};
+use super::{Data, DataError, insist};
 
 /// A read of an object that has ended without an error.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -87,7 +87,12 @@ impl Data {
         let mut is_damaged = false;
         let mut has_good_copy = false;
         for cluster in [std::slice::from_ref(&own), ancestors.as_slice()].concat() {
-            match self.examine(bucket, &cluster, id).await? {
+            let state = match self.examine(bucket, &cluster, id).await {
+                // An ancestor's object that the store refuses to read, such as an archived one, is no good copy.
+                Err(error) if is_damaged && error.kind() != OUTAGE => ObjectState::Absent,
+                state => state?,
+            };
+            match state {
                 ObjectState::Absent => {}
                 ObjectState::Damaged => is_damaged = true,
                 // Readers get the first object that exists.
@@ -109,7 +114,12 @@ impl Data {
         }
         // A deposed leader cannot commit this, and so does not overwrite the upload of its successor.
         record_unstored(consensus, id).await?;
-        bucket.put_blob(&own, id, 0, futures::stream::empty().boxed()).await?;
+        // Until this succeeds, a listing counts the object as stored.
+        let empty = || async {
+            let written = bucket.put_blob(&own, id, 0, futures::stream::empty().boxed()).await;
+            written.map_err(|error| DataError::Unavailable(error.to_string()))
+        };
+        insist(empty).await?;
         // A listing may have found the old object meanwhile.
         record_unstored(consensus, id).await
     }
