@@ -13,8 +13,9 @@ use ringrift_system::clock::Clock;
 
 use super::{BLOB_MODE, PageCache, Store};
 
-/// A copy that no task has used is hashed again after this time. A disk can flip a bit and leave the metadata as it is.
-const UNUSED_TRUSTED_FOR: Span = Span::seconds(600);
+/// A disk can flip a bit and leave the metadata as it is. So after this time, a copy is hashed again before a task first uses it,
+/// and before another node counts on it.
+const TRUSTED_FOR: Span = Span::seconds(600);
 
 /// The result of a check. Only wrong bytes are damage: a failed read proves nothing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -34,6 +35,7 @@ pub(super) struct Checks {
 struct Passed {
     stamp: Stamp,
     expires: Moment,
+    is_used: bool,
     /// Whether the blob is known to be no directory.
     is_plain: bool,
 }
@@ -65,8 +67,8 @@ impl Store {
 
     fn trust(&self, id: BlobId, stamp: Option<Stamp>) {
         let Some(stamp) = stamp else { return };
-        let expires = self.1.clock.wall().after(UNUSED_TRUSTED_FOR);
-        self.passed().insert(id, Passed { stamp, expires, is_plain: false });
+        let expires = self.1.clock.wall().after(TRUSTED_FOR);
+        self.passed().insert(id, Passed { stamp, expires, is_used: false, is_plain: false });
     }
 
     /// The blob was hashed on its way to the disk.
@@ -87,20 +89,22 @@ impl Store {
     }
 
     /// The last check of a blob, if it still holds.
-    fn valid_check(&self, id: BlobId) -> Option<Passed> {
+    fn valid_check(&self, id: BlobId, cache: PageCache) -> Option<Passed> {
         let passed = self.passed().get(&id).copied()?;
-        let is_valid = self.1.clock.wall() < passed.expires && self.stamp(id) == Some(passed.stamp);
+        let is_further_use = passed.is_used && matches!(cache, PageCache::Keep);
+        let is_recent = self.1.clock.wall() < passed.expires;
+        let is_valid = (is_further_use || is_recent) && self.stamp(id) == Some(passed.stamp);
         is_valid.then_some(passed)
     }
 
     /// Whether a task may get the blob's own file without a further look.
     pub(in crate::data) fn is_unchanged_file(&self, id: BlobId) -> bool {
-        self.valid_check(id).is_some_and(|passed| passed.is_plain)
+        self.valid_check(id, PageCache::Keep).is_some_and(|passed| passed.is_plain)
     }
 
     /// With [`PageCache::Keep`], this counts as a use of the blob.
     pub(in crate::data) fn check(&self, id: BlobId, cache: PageCache) -> io::Result<Condition> {
-        if self.valid_check(id).is_none() {
+        if self.valid_check(id, cache).is_none() {
             let condition = self.hash(id)?;
             if condition != Condition::Whole {
                 return Ok(condition);
@@ -109,7 +113,7 @@ impl Store {
         if matches!(cache, PageCache::Keep)
             && let Some(passed) = self.passed().get_mut(&id)
         {
-            passed.expires = Moment::NEVER;
+            passed.is_used = true;
         }
         Ok(Condition::Whole)
     }
@@ -160,19 +164,29 @@ mod tests {
         let root = tempfile::tempdir().unwrap();
         let (store, id) = store_with(root.path(), b"weights");
         let check = |store: &Store| store.check(id, PageCache::Keep).unwrap();
-        assert!(store.valid_check(id).is_some());
+        assert!(store.valid_check(id, PageCache::Keep).is_some());
 
         fs::hard_link(store.path(id), root.path().join("link")).unwrap();
         fs::set_permissions(store.path(id), Permissions::from_mode(0o755)).unwrap();
-        assert!(store.valid_check(id).is_none());
+        assert!(store.valid_check(id, PageCache::Keep).is_none());
         assert_eq!(check(&store), Condition::Whole);
-        assert!(store.valid_check(id).is_some());
+        assert!(store.valid_check(id, PageCache::Keep).is_some());
 
         fs::write(root.path().join("link"), "weighty").unwrap();
         assert_eq!(check(&store), Condition::Damaged);
         assert_eq!(check(&Store::new(root.path().to_owned())), Condition::Damaged);
         store.remove_file(id);
         assert_eq!(check(&store), Condition::Absent);
+    }
+
+    #[test]
+    fn an_old_check_serves_further_tasks_but_no_other_node() {
+        let root = tempfile::tempdir().unwrap();
+        let (store, id) = store_with(root.path(), b"weights");
+        store.check(id, PageCache::Keep).unwrap();
+        store.passed().get_mut(&id).unwrap().expires = Moment(0);
+        assert!(store.valid_check(id, PageCache::Keep).is_some());
+        assert!(store.valid_check(id, PageCache::Free).is_none());
     }
 
     #[test]
