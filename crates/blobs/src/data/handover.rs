@@ -4,7 +4,7 @@
 //! lists its disk, and a copy counts only if its node was unmarked after storing it.
 
 use std::collections::BTreeSet;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{MutexGuard, PoisonError};
 
 use futures::StreamExt as _;
@@ -12,7 +12,7 @@ use futures::future::BoxFuture;
 use ringrift_cluster::blobs::handover::{
     Confirmation, Handover, Keeper, LivingNode, Quorum, Surroundings,
 };
-use ringrift_cluster::blobs::last_seen::LastSeen;
+use ringrift_cluster::blobs::last_seen::{LastSeen, Sighting};
 use ringrift_core::data::BlobId;
 use ringrift_core::id::NodeId;
 use ringrift_net::gossip::{Member, State};
@@ -90,8 +90,9 @@ impl Data {
         let mut problem = "the cluster is gone".to_owned();
         if around.quorum() != Quorum::Gone {
             problem = "a node that took them is gone".to_owned();
+            let has_store_failed = &AtomicBool::new(false);
             let mut outcomes = futures::stream::iter(open)
-                .map(|id| async move { (id, self.find_keeper(id, around).await) })
+                .map(|id| async move { (id, self.find_keeper(id, around, has_store_failed).await) })
                 .buffer_unordered(HANDOVERS_MAX);
             while let Some((id, outcome)) = outcomes.next().await {
                 match outcome {
@@ -126,26 +127,36 @@ impl Data {
         &self,
         id: BlobId,
         around: &Surroundings,
+        has_store_failed: &AtomicBool,
     ) -> Result<Confirmation, DataError> {
         let mut holders = BTreeSet::new();
-        let mut is_stored = false;
+        let mut is_stored = self.last_seen().is_some_and(|last_seen| last_seen.was_stored(&id));
         if around.quorum() == Quorum::Majority {
-            let record = match self.record_of(id).await {
-                Err(DataError::Unknown(_)) => return Ok(Confirmation::Forgotten),
-                record => record?,
-            };
-            holders = record.holders.iter().flat_map(|name| name.parse()).collect();
-            is_stored = record.stored;
+            match self.ask_about(id).await? {
+                Sighting::Forgotten => return Ok(Confirmation::Forgotten),
+                Sighting::Unreported => is_stored = false,
+                Sighting::Copies { is_stored: is_recorded, holders: recorded } => {
+                    is_stored = is_recorded;
+                    holders = recorded;
+                }
+            }
             // Others find this copy through the catalog.
             if !holders.contains(self.node_id()) {
                 self.report(vec![id]).await?;
             }
         }
         let mut problems = Vec::new();
-        for keeper in around.keepers(id, &holders, is_stored) {
+        // A store that hangs would cost each blob its whole timeout.
+        let is_store_first = is_stored && !has_store_failed.load(Ordering::Relaxed);
+        for keeper in around.keepers(id, &holders, is_store_first) {
             match self.ask_to_keep(&keeper, id, around).await {
                 Ok(confirmation) => return Ok(confirmation),
-                Err(error) => problems.push(error.to_string()),
+                Err(error) => {
+                    if !matches!(keeper, Keeper::Node(_)) {
+                        has_store_failed.store(true, Ordering::Relaxed);
+                    }
+                    problems.push(error.to_string());
+                }
             }
         }
         // The first place is the likeliest, and the last is usually the store.

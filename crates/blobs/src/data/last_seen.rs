@@ -59,7 +59,7 @@ impl Data {
         Ok(())
     }
 
-    async fn ask_about(&self, id: BlobId) -> Result<Sighting, DataError> {
+    pub(super) async fn ask_about(&self, id: BlobId) -> Result<Sighting, DataError> {
         match self.record_of(id).await {
             Ok(blob) => {
                 let holders = blob.holders.iter().flat_map(|name| name.parse()).collect();

@@ -102,7 +102,7 @@ impl Surroundings {
         self.alive.iter().filter(|(_, living)| living.is_replica).map(|(node, _)| node)
     }
 
-    /// The places to ask for a blob, in order. `holders` and `is_stored` are from the catalog's record, if it can be read.
+    /// The places to ask for a blob, in order. `holders` and `is_stored` are from the catalog's record, or else as last seen.
     #[must_use]
     pub fn keepers(&self, id: BlobId, holders: &BTreeSet<NodeId>, is_stored: bool) -> Vec<Keeper> {
         let mut keepers = Vec::new();
@@ -114,11 +114,11 @@ impl Surroundings {
                 nodes.sort_by_key(|node| !self.alive[node].is_replica);
                 let (with_copy, without): (Vec<_>, Vec<_>) =
                     nodes.into_iter().partition(|node| holders.contains(node));
-                // Places that need no transfer come first.
-                keepers.extend(with_copy.into_iter().map(Keeper::Node));
+                // Places that need no transfer come first. A look at the store is cheapest, since a node hashes its copy.
                 if is_stored {
                     keepers.push(Keeper::Store);
                 }
+                keepers.extend(with_copy.into_iter().map(Keeper::Node));
                 keepers.extend(without.into_iter().map(Keeper::Node));
                 if !is_stored {
                     keepers.push(Keeper::Store);
@@ -130,6 +130,9 @@ impl Surroundings {
                 survivors.sort_by_key(|node| !self.voters.contains(node));
                 keepers.extend(survivors.iter().cloned().map(Keeper::Node));
                 keepers.extend(survivors.into_iter().map(Keeper::StoreThrough));
+                if is_stored {
+                    keepers.sort_by_key(|keeper| matches!(keeper, Keeper::Node(_)));
+                }
             }
             Quorum::Gone => {}
         }
@@ -159,7 +162,7 @@ impl Handover {
     /// Whether a node may leave with the blobs on its disk.
     ///
     /// # Errors
-    /// The blobs that might be lost with it.
+    /// The blobs that might be lost with it. Those that it has never seen safe are first, in case its time runs out.
     pub fn may_leave(
         &self,
         on_disk: &BTreeSet<BlobId>,
@@ -184,7 +187,8 @@ impl Handover {
                     || last_seen.was_forgotten(id)
             }
         };
-        let endangered = Vec::from_iter(on_disk.iter().copied().filter(|id| !is_kept(id)));
+        let mut endangered = Vec::from_iter(on_disk.iter().copied().filter(|id| !is_kept(id)));
+        endangered.sort_by_cached_key(|id| last_seen.was_safe(id));
         if endangered.is_empty() { Ok(()) } else { Err(endangered) }
     }
 
@@ -297,6 +301,14 @@ mod tests {
     }
 
     #[test]
+    fn blobs_that_were_never_seen_safe_are_handed_over_first() {
+        let only_here = BlobId([2; 32]);
+        let refusal =
+            Handover::default().may_leave(&[BLOB, only_here].into(), &around("ABC"), &seen_on("$"));
+        assert_eq!(refusal, Err([only_here, BLOB].into()));
+    }
+
+    #[test]
     fn a_keeper_that_has_restarted_is_asked_again() {
         let mut restarted = around("ABC");
         restarted.alive.get_mut(&node('A')).unwrap().generation = 2;
@@ -341,8 +353,9 @@ mod tests {
             Vec::from_iter(names).join(" ")
         };
         assert_eq!(asked("Axy", "x", false), "x A y $");
-        assert_eq!(asked("Axy", "x", true), "x $ A y");
-        assert_eq!(asked("Lx", "x", true), "L $L");
+        assert_eq!(asked("Axy", "x", true), "$ x A y");
+        assert_eq!(asked("Lx", "x", false), "L $L");
+        assert_eq!(asked("Lx", "x", true), "$L L");
         assert_eq!(asked("x", "x", true), "");
     }
 }

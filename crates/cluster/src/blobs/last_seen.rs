@@ -80,6 +80,12 @@ impl LastSeen {
         }
     }
 
+    /// Whether the blob was in the store.
+    #[must_use]
+    pub fn was_stored(&self, id: &BlobId) -> bool {
+        matches!(self.reply(id), Some(Sighting::Copies { is_stored: true, holders: _ }))
+    }
+
     pub(super) fn was_forgotten(&self, id: &BlobId) -> bool {
         self.reply(id) == Some(&Sighting::Forgotten)
     }
