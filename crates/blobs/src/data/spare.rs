@@ -12,6 +12,7 @@ use ringrift_cluster::blobs::release::{self, Witness};
 use ringrift_core::data::{BlobId, Catalog};
 use ringrift_core::id::NodeId;
 use ringrift_core::queue::drain::DISK_SLACK;
+use ringrift_system::backoff::Backoff;
 use ringrift_system::disk;
 use ringrift_wire::data::Digests;
 use tokio::time::{sleep, timeout};
@@ -22,7 +23,9 @@ use super::{Data, DataError};
 const LOOK_PERIOD: Duration = Duration::from_secs(2);
 /// A pass that leaves the disk near its limit is followed by a pause of so many times its length, to spare the leader.
 const PAUSE_FACTOR: u32 = 4;
-/// That pause is longer by up to this many milliseconds, so that two nodes do not block each other's requests again and again.
+/// While the disk stays near its limit, as when other files fill it, the pause also doubles up to this.
+const PAUSE_MAX: Duration = Duration::from_secs(120);
+/// A pause is longer by up to this many milliseconds, so that two nodes do not block each other's requests again and again.
 const JITTER_MS: u32 = 8_000;
 /// A request ends at this number of blobs or of bytes. Then the disk is measured again, so that little more goes than must.
 const OFFER_BLOBS_MAX: usize = 64;
@@ -45,6 +48,7 @@ fn mark(limit: u8) -> u8 {
 impl Data {
     /// Never returns.
     pub(super) async fn keep_room(&self) {
+        let mut backoff = Backoff::new(LOOK_PERIOD, PAUSE_MAX);
         loop {
             sleep(LOOK_PERIOD).await;
             let begun = self.now();
@@ -53,9 +57,11 @@ impl Data {
                 // A leader of an earlier release has no such route.
                 tracing::debug!(%error, "cannot drop spare copies");
             }
-            if !matches!(outcome, Ok(true)) {
+            if matches!(outcome, Ok(true)) {
+                backoff.reset();
+            } else {
                 let jitter = getrandom::u32().unwrap_or_default() % JITTER_MS;
-                let pause = self.now().saturating_sub(begun) * PAUSE_FACTOR;
+                let pause = backoff.pause().max(self.now().saturating_sub(begun) * PAUSE_FACTOR);
                 sleep(pause + Duration::from_millis(jitter.into())).await;
             }
         }
