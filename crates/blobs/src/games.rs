@@ -26,6 +26,7 @@ pub async fn read(
             paths.insert(stored.blob, None);
         }
     }
+    let _pins = Vec::from_iter(paths.keys().map(|blob| data.pin(*blob)));
     for (blob, path) in &mut paths {
         *path = match data.fetch(*blob).await {
             Err(DataError::Lost(_) | DataError::Unknown(_)) => None,

@@ -44,6 +44,8 @@ pub(crate) struct JobBlobs {
     parameters: Parameters,
     rows: BTreeMap<BlobId, Arc<RowFile>>,
     results: BTreeMap<BlobId, PathBuf>,
+    /// The files of results are opened only when all are here.
+    pins: Vec<Arc<()>>,
     has_gaps: AtomicBool,
 }
 
@@ -53,6 +55,7 @@ impl JobBlobs {
             parameters,
             rows: BTreeMap::new(),
             results: BTreeMap::new(),
+            pins: Vec::new(),
             has_gaps: AtomicBool::new(false),
         }
     }
@@ -83,6 +86,7 @@ impl JobBlobs {
         app: &AppState,
         blobs: BTreeSet<BlobId>,
     ) -> Result<(), Failure> {
+        self.pins.extend(blobs.iter().map(|blob| app.port.data.pin(*blob)));
         let fetch = |blob: BlobId| async move { (blob, app.port.data.fetch(blob).await) };
         let mut fetches =
             futures::stream::iter(blobs).map(fetch).buffer_unordered(FETCHES_AT_ONCE_MAX);

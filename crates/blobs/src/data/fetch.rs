@@ -200,6 +200,12 @@ impl Data {
         tokio::time::sleep(until - now).await;
     }
 
+    /// Keeps this node's copy of a blob from being dropped while the result lives. It is for a caller of [`Self::fetch`] that
+    /// does not open the file at once.
+    pub fn pin(&self, id: BlobId) -> Arc<()> {
+        self.0.store.pin(id)
+    }
+
     /// Brings a blob to this node, unless a whole copy is here. The caller does not wait until the catalog knows the new copy.
     pub fn fetch(&self, id: BlobId) -> BoxFuture<'_, Result<PathBuf, DataError>> {
         Box::pin(async move {

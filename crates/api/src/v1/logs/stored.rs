@@ -14,6 +14,7 @@ use crate::AppState;
 /// Reads the copy of a failed or evicted attempt's log; `None` if there is none within reach.
 pub(super) async fn copy(app: &AppState, id: WorkId, query: LogsQuery) -> Option<Vec<u8>> {
     let copy = app.requests.view_own(|machine| machine.log_copy(id, query.attempt?)).ok()??;
+    let _pin = app.port.data.pin(copy.log);
     let log = app.port.data.fetch(copy.log).await.ok()?;
     let switches = if query.stream.is_some()
         && let Some(blob) = copy.switches
