@@ -97,7 +97,7 @@ impl Model {
         let plays = || self.rows[*self.parts(&run.id, matchup, index).first()?].past.node.clone();
         let node = played.or_else(plays);
         if node.is_none()
-            || (self.format >= 11 && run.suspended)
+            || (self.format >= 11 && (run.suspended || !run.after.is_empty()))
             || run.games.copied.contains(&pair)
         {
             return Answer::Done;
