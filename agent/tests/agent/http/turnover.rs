@@ -159,7 +159,9 @@ async fn outlives_majority(has_survivor_room: bool) -> (Running, Running, String
     until_part(&first, "survivor", Some("voter")).await;
     let blocks = format!("/data/{}/blocks", stored["digest"].as_str().unwrap());
     assert_eq!(survivor.get(&blocks).await.status, 404);
-    tokio::join!(first.stop(), second.stop());
+    // In this order the survivor is left as a leader without a majority, whose lock never expires.
+    second.stop().await;
+    first.stop().await;
     (rented, survivor, blocks)
 }
 

@@ -156,8 +156,11 @@ pub(crate) async fn tenure(
     if has_secret {
         replica.note_tenure(&node, tenure);
     }
-    if tenure == Tenure::Leaving {
-        // The agent may exit on this reply, so it must not come from a deposed leader.
+    let kept = wire::keep_lock(node.as_str())
+        .parse()
+        .is_ok_and(|name| replica.read(|machine| machine.lock(&name).is_some()));
+    // The agent may exit on this reply, so it must not come from a deposed leader. And without a majority, no lock expires.
+    if tenure == Tenure::Leaving || kept {
         replica.barrier().await?;
     }
     let seen = replica.electorate().ok_or(Failure::NotLeader)?;
@@ -176,9 +179,7 @@ pub(crate) async fn tenure(
         drained: leave.is_some(),
         leave: leave == Some(true),
         has_work,
-        kept: wire::keep_lock(node.as_str())
-            .parse()
-            .is_ok_and(|name| replica.read(|it| it.lock(&name).is_some())),
+        kept,
     }))
 }
 
