@@ -12,7 +12,7 @@ use futures::future::BoxFuture;
 use ringrift_cluster::blobs::handover::{
     Confirmation, Handover, Keeper, LivingNode, Quorum, Surroundings,
 };
-use ringrift_cluster::blobs::last_seen::{LastSeen, Sighting};
+use ringrift_cluster::blobs::last_seen::{LastSeen, OnRecord};
 use ringrift_core::data::BlobId;
 use ringrift_core::id::NodeId;
 use ringrift_net::gossip::{Member, State};
@@ -133,9 +133,9 @@ impl Data {
         let mut is_stored = self.last_seen().is_some_and(|last_seen| last_seen.was_stored(&id));
         if around.quorum() == Quorum::Majority {
             match self.ask_about(id).await? {
-                Sighting::Forgotten => return Ok(Confirmation::Forgotten),
-                Sighting::Unreported => is_stored = false,
-                Sighting::Copies { is_stored: is_recorded, holders: recorded } => {
+                OnRecord::Forgotten => return Ok(Confirmation::Forgotten),
+                OnRecord::Unreported => is_stored = false,
+                OnRecord::Copies { is_stored: is_recorded, holders: recorded } => {
                     is_stored = is_recorded;
                     holders = recorded;
                 }

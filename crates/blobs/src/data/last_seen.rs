@@ -4,7 +4,7 @@ use std::sync::{MutexGuard, PoisonError};
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use ringrift_cluster::blobs::last_seen::{LastSeen, Sighting};
+use ringrift_cluster::blobs::last_seen::{LastSeen, OnRecord};
 use ringrift_core::data::BlobId;
 
 use super::{Data, DataError};
@@ -59,16 +59,16 @@ impl Data {
         Ok(())
     }
 
-    pub(super) async fn ask_about(&self, id: BlobId) -> Result<Sighting, DataError> {
+    pub(super) async fn ask_about(&self, id: BlobId) -> Result<OnRecord, DataError> {
         match self.record_of(id).await {
             Ok(blob) => {
                 let holders = blob.holders.iter().flat_map(|name| name.parse()).collect();
-                Ok(Sighting::Copies { is_stored: blob.stored, holders })
+                Ok(OnRecord::Copies { is_stored: blob.stored, holders })
             }
             Err(DataError::Unknown(_)) => {
                 // The next comparison would delete an old one.
                 let is_old = self.0.store.is_old(id, self.connections().clock.wall());
-                Ok(if is_old { Sighting::Forgotten } else { Sighting::Unreported })
+                Ok(if is_old { OnRecord::Forgotten } else { OnRecord::Unreported })
             }
             Err(error) => Err(error),
         }

@@ -209,7 +209,7 @@ impl Handover {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::blobs::last_seen::Sighting;
+    use crate::blobs::last_seen::OnRecord;
 
     const BLOB: BlobId = BlobId([1; 32]);
 
@@ -237,7 +237,7 @@ mod tests {
     fn seen_on(places: &str) -> LastSeen {
         let mut seen = LastSeen::default();
         seen.lasting = nodes("AB");
-        let reply = Sighting::Copies {
+        let reply = OnRecord::Copies {
             is_stored: places.contains('$'),
             holders: nodes(&places.replace('$', "")),
         };

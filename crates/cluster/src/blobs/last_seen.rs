@@ -21,7 +21,7 @@ pub struct LastSeen {
 
 /// The leader's reply about one blob.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Sighting {
+pub enum OnRecord {
     /// The catalog has it.
     Copies {
         /// Whether the object store has it.
@@ -37,7 +37,7 @@ pub enum Sighting {
 
 #[derive(Debug, Default)]
 struct Question {
-    reply: Option<Sighting>,
+    reply: Option<OnRecord>,
     ask_at: Duration,
     pause: Duration,
 }
@@ -63,7 +63,7 @@ impl LastSeen {
     }
 
     /// Records a reply.
-    pub fn learn(&mut self, id: BlobId, reply: Sighting, now: Duration) {
+    pub fn learn(&mut self, id: BlobId, reply: OnRecord, now: Duration) {
         let question = self.blobs.entry(id).or_default();
         let pause = (question.pause * BACKOFF).clamp(PAUSE_FIRST, PAUSE_MAX);
         *question = Question { reply: Some(reply), ask_at: now + pause, pause };
@@ -73,24 +73,24 @@ impl LastSeen {
     #[must_use]
     pub fn was_safe(&self, id: &BlobId) -> bool {
         match self.reply(id) {
-            Some(Sighting::Copies { is_stored, holders }) => {
+            Some(OnRecord::Copies { is_stored, holders }) => {
                 data::is_safe(*is_stored, holders, &self.lasting)
             }
-            Some(Sighting::Unreported | Sighting::Forgotten) | None => false,
+            Some(OnRecord::Unreported | OnRecord::Forgotten) | None => false,
         }
     }
 
     /// Whether the blob was in the store.
     #[must_use]
     pub fn was_stored(&self, id: &BlobId) -> bool {
-        matches!(self.reply(id), Some(Sighting::Copies { is_stored: true, holders: _ }))
+        matches!(self.reply(id), Some(OnRecord::Copies { is_stored: true, holders: _ }))
     }
 
     pub(super) fn was_forgotten(&self, id: &BlobId) -> bool {
-        self.reply(id) == Some(&Sighting::Forgotten)
+        self.reply(id) == Some(&OnRecord::Forgotten)
     }
 
-    fn reply(&self, id: &BlobId) -> Option<&Sighting> {
+    fn reply(&self, id: &BlobId) -> Option<&OnRecord> {
         self.blobs.get(id)?.reply.as_ref()
     }
 }
@@ -107,14 +107,14 @@ mod tests {
         let only = |name: &str| BTreeSet::from([name.parse().unwrap()]);
         seen.set_blobs(&[id].into());
         assert!(seen.due(at(0)).eq([id]));
-        seen.learn(id, Sighting::Copies { is_stored: false, holders: only("head") }, at(0));
+        seen.learn(id, OnRecord::Copies { is_stored: false, holders: only("head") }, at(0));
         assert_eq!(seen.due(at(1)).count(), 0);
         assert_eq!(seen.due(at(2)).count(), 1);
         for (lasting, was_safe) in [("head", true), ("successor", false)] {
             seen.lasting = only(lasting);
             assert_eq!(seen.was_safe(&id), was_safe);
         }
-        seen.learn(id, Sighting::Copies { is_stored: true, holders: BTreeSet::new() }, at(2));
+        seen.learn(id, OnRecord::Copies { is_stored: true, holders: BTreeSet::new() }, at(2));
         assert!(seen.was_safe(&id));
         assert_eq!(seen.due(at(999)).count(), 0);
         seen.reset(&[id]);

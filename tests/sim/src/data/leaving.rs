@@ -6,7 +6,7 @@ use std::time::Duration;
 use ringrift_cluster::blobs::handover::{
     Confirmation, Handover, Keeper, LivingNode, Quorum, Surroundings,
 };
-use ringrift_cluster::blobs::last_seen::Sighting;
+use ringrift_cluster::blobs::last_seen::OnRecord;
 use ringrift_core::data::{BlobId, DataChange};
 use ringrift_core::id::NodeId;
 use ringrift_core::time::Moment;
@@ -43,11 +43,11 @@ impl Fleet {
         last_seen.set_blobs(&listing);
         for id in Vec::from_iter(last_seen.due(now)) {
             let reply = match catalog.blobs().get(&id) {
-                Some(blob) => Sighting::Copies {
+                Some(blob) => OnRecord::Copies {
                     is_stored: catalog.store().blobs.contains(&id),
                     holders: blob.holders.clone(),
                 },
-                None => Sighting::Forgotten,
+                None => OnRecord::Forgotten,
             };
             last_seen.learn(id, reply, now);
         }
