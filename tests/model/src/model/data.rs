@@ -82,6 +82,15 @@ impl Data {
         known.flat_map(|it| self.with_parts(it.parts.clone()).into_iter().chain([it.id])).collect()
     }
 
+    /// These blobs and their parts at any depth, known or not.
+    fn with_references(&self, mut ids: BTreeSet<BlobId>) -> BTreeSet<BlobId> {
+        let known = self.with_parts(ids.clone());
+        for blob in known.into_iter().filter_map(|id| self.get(id)) {
+            ids.extend(&blob.parts);
+        }
+        ids
+    }
+
     /// The bytes that a queue has uploaded, and its quota.
     pub(crate) fn usage(&self, queue: &QueueName) -> (u64, u64) {
         let own = self.blobs.iter().filter(|it| it.uploads.contains_key(queue));
@@ -232,14 +241,14 @@ impl Model {
                 all.extend(copy.switches.into_iter().chain([copy.log]));
             }
         }
-        self.with_times(&self.data.with_parts(all))
+        self.with_times(&self.data.with_references(all))
     }
 
     /// The blobs that a clean-up at this time forgets.
     pub(crate) fn spare_blobs(&self, now: u64) -> BTreeSet<BlobId> {
         let mut wanted = self.needed_blobs(false);
         let in_use = self.data.ids(|it| it.is_in_use(now - 600_000));
-        wanted.extend(self.with_times(&self.data.with_parts(in_use)));
+        wanted.extend(self.with_times(&self.data.with_references(in_use)));
         let kept = self.histories.iter().flat_map(|it| &it.kept).map(|it| it.tree);
         wanted.extend(self.data.with_parts(kept));
         self.data.ids(|it| !wanted.contains(&it.id))
