@@ -272,6 +272,11 @@ mod tests {
     }
 
     #[test]
+    fn a_leaving_worker_is_not_its_own_survivor() {
+        assert_eq!(Fleet::new(365, None).play(), Ok(()));
+    }
+
+    #[test]
     fn rules_that_lose_data_are_caught() {
         for (flaw, finding) in [
             (Flaw::Format10, "which absent nodes have"),

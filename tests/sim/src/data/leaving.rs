@@ -1,6 +1,7 @@
 //! Workers that leave in order, by the agent's own rules.
 
 use std::collections::BTreeSet;
+use std::mem;
 use std::time::Duration;
 
 use ringrift_cluster::blobs::handover::{
@@ -16,7 +17,7 @@ use super::{Checked, Flaw, Fleet};
 
 #[derive(Debug)]
 pub(super) struct Departure {
-    pub(super) begun: Moment,
+    begun: Moment,
     /// Its task goes on until then.
     exit_at: Moment,
     handover: Handover,
@@ -55,15 +56,21 @@ impl Fleet {
 
     pub(super) fn step_departures(&mut self) -> Checked {
         for name in self.hosts_where(|host| host.is_present() && host.departure.is_some()) {
-            let Some(mut departure) = self.host(&name).departure.take() else { continue };
-            let is_due = departure.exit_at <= self.now;
-            let is_free = self.hand_over(&name, &mut departure.handover, is_due)?;
+            let now = self.now;
+            // The departure stays with its host, which could otherwise count as the voter.
+            let Some(departure) = &mut self.host(&name).departure else { continue };
+            let mut handover = mem::take(&mut departure.handover);
+            let begun = departure.begun;
+            let is_due = departure.exit_at <= now;
+            let is_free = self.hand_over(&name, &mut handover, is_due)?;
             if is_due && is_free {
-                self.check_exit(&name, &departure)?;
+                self.check_exit(&name, begun)?;
                 self.replace_host(&name)?;
                 continue;
             }
-            self.host(&name).departure = Some(departure);
+            if let Some(departure) = &mut self.host(&name).departure {
+                departure.handover = handover;
+            }
             if is_due {
                 self.check_stay(&name)?;
             }

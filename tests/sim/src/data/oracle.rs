@@ -8,7 +8,6 @@ use ringrift_core::id::NodeId;
 use ringrift_core::limits::{CHECKPOINT_WAIT, CHECKPOINTS_KEPT};
 use ringrift_core::time::{Moment, Span};
 
-use super::leaving::Departure;
 use super::nodes::Host;
 use super::store::Link;
 use super::{Checked, Fleet, TASKS_AT_ONCE};
@@ -124,14 +123,13 @@ impl Fleet {
     }
 
     /// While any voter lives, no needed blob goes with a node that leaves in order.
-    pub(super) fn check_exit(&self, name: &NodeId, departure: &Departure) -> Checked {
+    pub(super) fn check_exit(&self, name: &NodeId, begun: Moment) -> Checked {
         if !self.voters().iter().any(|voter| self.hosts[voter].is_present()) {
             return Ok(());
         }
         // A copy can vanish or go bad right after it was confirmed.
         let is_unforeseeable = self.spoiled_at.is_some_and(|spoiled_at| {
-            spoiled_at >= departure.begun
-                && self.now.since(spoiled_at) < Span::from(CONFIRMATION_TTL)
+            spoiled_at >= begun && self.now.since(spoiled_at) < Span::from(CONFIRMATION_TTL)
         });
         if is_unforeseeable {
             return Ok(());
