@@ -48,7 +48,7 @@ use ringrift_wire::data::{Compared, DataReport, OnDisk};
 use ringrift_wire::problem::Retry;
 use store::{Partial, Store};
 use tokio::io::{AsyncRead, AsyncReadExt as _};
-use tokio::sync::{OwnedMutexGuard, Semaphore, watch};
+use tokio::sync::{Notify, OwnedMutexGuard, Semaphore, watch};
 use trees::Trees;
 use upload::StoreUploads;
 
@@ -149,6 +149,8 @@ struct DataState {
     reports: Arc<Semaphore>,
     sync_turns: BlobLocks,
     locks: BlobLocks,
+    /// The disk has a copy that the catalog may lack.
+    must_compare: Notify,
     is_leaving: AtomicBool,
     handover: Mutex<Handover>,
     last_seen: Option<Mutex<LastSeen>>,
@@ -226,6 +228,7 @@ impl Data {
             reports: Arc::new(Semaphore::new(REPORTS_MAX)),
             sync_turns: BlobLocks::default(),
             locks: BlobLocks::default(),
+            must_compare: Notify::new(),
             is_leaving: AtomicBool::new(false),
             handover: Mutex::default(),
             last_seen: if settings.is_temporary { Some(Mutex::default()) } else { None },
@@ -469,6 +472,7 @@ impl Data {
             let pause = if may_pass { COMPARE_RETRY_PAUSE } else { COMPARE_PERIOD };
             tokio::select! {
                 () = tokio::time::sleep(pause) => {}
+                () = self.0.must_compare.notified() => tokio::time::sleep(COMPARE_RETRY_PAUSE).await,
                 Ok(()) = generation.changed() => tokio::time::sleep(COMPARE_RETRY_PAUSE).await,
             }
         }

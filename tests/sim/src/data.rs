@@ -277,6 +277,13 @@ mod tests {
     }
 
     #[test]
+    fn a_survivor_reports_its_copies_before_their_leaver_is_given_up() {
+        for seed in [126, 137] {
+            assert_eq!(Fleet::new(seed, None).play(), Ok(()), "seed {seed}");
+        }
+    }
+
+    #[test]
     fn rules_that_lose_data_are_caught() {
         for (flaw, finding) in [
             (Flaw::Format10, "which absent nodes have"),

@@ -306,14 +306,8 @@ impl Data {
         if let Some(mut last_seen) = self.last_seen() {
             last_seen.reset(&[id]);
         }
-        // Usually there is no leader, and then the first comparison that one answers reports the copy.
-        if let Ok(place) = Arc::clone(&self.0.reports).try_acquire_owned() {
-            let data = self.clone();
-            tokio::spawn(async move {
-                let _compared_later = data.report(vec![id]).await;
-                drop(place);
-            });
-        }
+        // Usually there is no leader. The next one must learn of this copy before it gives the leaver up.
+        self.0.must_compare.notify_one();
         Ok(())
     }
 

@@ -168,6 +168,7 @@ impl Fleet {
                         self.hold(&node, id)?;
                     } else {
                         self.host(&node).receive(id);
+                        self.host(&node).must_compare = true;
                     }
                     return Ok(Some(Confirmation::Node { node, generation }));
                 }

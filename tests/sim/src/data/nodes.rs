@@ -34,6 +34,8 @@ pub(super) struct Host {
     store_use: StoreUse,
     /// It grows with each absence.
     pub(super) generation: u64,
+    /// It has taken a copy while there was no leader.
+    pub(super) must_compare: bool,
     pub(super) last_seen: LastSeen,
     pub(super) departure: Option<Departure>,
     /// When it last confirmed each copy to a leaving node.
@@ -104,9 +106,9 @@ impl Fleet {
             None if is_lasting || is_full || self.hosts[name].departure.is_some() => {}
             None => self.claim(name)?,
         }
-        if self.host(name).absent_until.take().is_some()
-            || self.now.0.is_multiple_of(COMPARE_PERIOD.0)
-        {
+        let has_returned = self.host(name).absent_until.take().is_some();
+        let must_compare = std::mem::take(&mut self.host(name).must_compare);
+        if has_returned || must_compare || self.now.0.is_multiple_of(COMPARE_PERIOD.0) {
             let Differences { unknown, unlisted, missing } =
                 self.machine.catalog().compare(name, &self.hosts[name].listing());
             self.host(name).disk.retain(|id| unknown.binary_search(id).is_err());
