@@ -12,7 +12,7 @@ use futures::future::BoxFuture;
 use ringrift_cluster::blobs::handover::{
     Confirmation, Handover, Keeper, LivingNode, Quorum, Surroundings,
 };
-use ringrift_cluster::blobs::last_seen::{LastSeen, OnRecord};
+use ringrift_cluster::blobs::last_seen::LastSeen;
 use ringrift_core::data::BlobId;
 use ringrift_core::id::NodeId;
 use ringrift_net::gossip::{Member, State};
@@ -129,26 +129,18 @@ impl Data {
         around: &Surroundings,
         has_store_failed: &AtomicBool,
     ) -> Result<Confirmation, DataError> {
-        let mut holders = BTreeSet::new();
-        let mut is_stored = self.last_seen().is_some_and(|last_seen| last_seen.was_stored(&id));
-        if around.quorum() == Quorum::Majority {
-            match self.ask_about(id).await? {
-                OnRecord::Forgotten => return Ok(Confirmation::Forgotten),
-                OnRecord::Unreported => is_stored = false,
-                OnRecord::Copies { is_stored: is_recorded, holders: recorded } => {
-                    is_stored = is_recorded;
-                    holders = recorded;
-                }
-            }
-            // Others find this copy through the catalog.
-            if !holders.contains(self.node_id()) {
-                self.report(vec![id]).await?;
-            }
+        let has_leader = around.quorum() == Quorum::Majority;
+        let reply = if has_leader { Some(self.ask_about(id).await?) } else { None };
+        let was_stored = self.last_seen().is_some_and(|last_seen| last_seen.was_stored(&id));
+        let is_store_last = has_store_failed.load(Ordering::Relaxed);
+        let Some(plan) = around.plan(self.node_id(), id, reply, was_stored, is_store_last) else {
+            return Ok(Confirmation::Forgotten);
+        };
+        if plan.must_report {
+            self.report(vec![id]).await?;
         }
         let mut problems = Vec::new();
-        // A store that hangs would cost each blob its whole timeout.
-        let is_store_first = is_stored && !has_store_failed.load(Ordering::Relaxed);
-        for keeper in around.keepers(id, &holders, is_store_first) {
+        for keeper in plan.keepers {
             match self.ask_to_keep(&keeper, id, around).await {
                 Ok(confirmation) => return Ok(confirmation),
                 Err(error) => {

@@ -11,7 +11,7 @@ use core::time::Duration;
 use ringrift_core::data::BlobId;
 use ringrift_core::id::NodeId;
 
-use super::last_seen::LastSeen;
+use super::last_seen::{LastSeen, OnRecord};
 
 /// An older confirmation is asked for again before the exit, since a drain may take hours.
 pub const CONFIRMATION_TTL: Duration = Duration::from_secs(60);
@@ -74,6 +74,15 @@ pub enum Keeper {
     StoreThrough(NodeId),
 }
 
+/// The steps that hand one blob over.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct HandoverPlan {
+    /// Whether the node must first tell the catalog of its copy, since the others find it there.
+    pub must_report: bool,
+    /// The places to ask, in order.
+    pub keepers: Vec<Keeper>,
+}
+
 /// The replies that a leaving node has got.
 #[derive(Debug, Default)]
 pub struct Handover {
@@ -102,9 +111,31 @@ impl Surroundings {
         self.alive.iter().filter(|(_, living)| living.is_replica).map(|(node, _)| node)
     }
 
-    /// The places to ask for a blob, in order. `holders` and `is_stored` are from the catalog's record, or else as last seen.
+    /// Plans the handover of a blob of `leaver`; `None` if the cluster has forgotten it. `reply` is that of the leader. Without
+    /// one, it goes by `was_stored`. A store that has failed is asked last, since it might cost each blob its whole timeout.
     #[must_use]
-    pub fn keepers(&self, id: BlobId, holders: &BTreeSet<NodeId>, is_stored: bool) -> Vec<Keeper> {
+    pub fn plan(
+        &self,
+        leaver: &NodeId,
+        id: BlobId,
+        reply: Option<OnRecord>,
+        was_stored: bool,
+        has_store_failed: bool,
+    ) -> Option<HandoverPlan> {
+        let has_leader = reply.is_some();
+        let (is_stored, holders) = match reply {
+            Some(OnRecord::Forgotten) => return None,
+            Some(OnRecord::Copies { is_stored, holders }) => (is_stored, holders),
+            Some(OnRecord::Unreported) => (false, BTreeSet::new()),
+            None => (was_stored, BTreeSet::new()),
+        };
+        Some(HandoverPlan {
+            must_report: has_leader && !holders.contains(leaver),
+            keepers: self.keepers(id, &holders, is_stored && !has_store_failed),
+        })
+    }
+
+    fn keepers(&self, id: BlobId, holders: &BTreeSet<NodeId>, is_stored: bool) -> Vec<Keeper> {
         let mut keepers = Vec::new();
         match self.quorum() {
             Quorum::Majority => {
@@ -209,7 +240,6 @@ impl Handover {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::blobs::last_seen::OnRecord;
 
     const BLOB: BlobId = BlobId([1; 32]);
 

@@ -37,20 +37,25 @@ impl Fleet {
     pub(super) fn ask_for_copies(&mut self, name: &NodeId) {
         let now = Duration::from_millis(self.now.0);
         let lasting = self.hosts_where(|host| host.is_lasting);
-        let catalog = self.machine.catalog().clone();
         let listing = self.hosts[name].listing();
         let last_seen = &mut self.host(name).last_seen;
         last_seen.lasting = lasting;
         last_seen.set_blobs(&listing);
         for id in Vec::from_iter(last_seen.due(now)) {
-            let reply = match catalog.blobs().get(&id) {
-                Some(blob) => OnRecord::Copies {
-                    is_stored: catalog.store().blobs.contains(&id),
-                    holders: blob.holders.clone(),
-                },
-                None => OnRecord::Forgotten,
-            };
-            last_seen.learn(id, reply, now);
+            let reply = self.record_of(id);
+            self.host(name).last_seen.learn(id, reply, now);
+        }
+    }
+
+    /// No report is ever on its way here.
+    fn record_of(&self, id: BlobId) -> OnRecord {
+        let catalog = self.machine.catalog();
+        match catalog.blobs().get(&id) {
+            Some(blob) => OnRecord::Copies {
+                is_stored: catalog.store().blobs.contains(&id),
+                holders: blob.holders.iter().cloned().collect(),
+            },
+            None => OnRecord::Forgotten,
         }
     }
 
@@ -129,21 +134,18 @@ impl Fleet {
         around: &Surroundings,
     ) -> Checked<Option<Confirmation>> {
         let has_leader = around.quorum() == Quorum::Majority;
-        let mut holders = BTreeSet::new();
-        let mut is_stored = false;
-        if has_leader {
-            let catalog = self.machine.catalog();
-            let Some(blob) = catalog.blobs().get(&id) else {
-                return Ok(Some(Confirmation::Forgotten));
-            };
-            holders.clone_from(&blob.holders);
-            is_stored = catalog.store().blobs.contains(&id);
-            if is_stored && self.flaw == Some(Flaw::TrustedRecord) {
-                return Ok(Some(Confirmation::Stored));
-            }
-            if !holders.contains(name) {
-                self.report(name, id)?;
-            }
+        let reply = if has_leader { Some(self.record_of(id)) } else { None };
+        if self.flaw == Some(Flaw::TrustedRecord)
+            && matches!(reply, Some(OnRecord::Copies { is_stored: true, holders: _ }))
+        {
+            return Ok(Some(Confirmation::Stored));
+        }
+        let was_stored = self.hosts[name].last_seen.was_stored(&id);
+        let Some(plan) = around.plan(name, id, reply, was_stored, false) else {
+            return Ok(Some(Confirmation::Forgotten));
+        };
+        if plan.must_report {
+            self.report(name, id)?;
         }
         // The first place that fetches a damaged copy makes its node drop it.
         if self.host(name).damaged.remove(&id) {
@@ -152,7 +154,7 @@ impl Fleet {
             }
             return Ok(None);
         }
-        for keeper in around.keepers(id, &holders, is_stored) {
+        for keeper in plan.keepers {
             match keeper {
                 Keeper::Node(node) => {
                     let host = &self.hosts[&node];
