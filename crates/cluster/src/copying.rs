@@ -1,7 +1,7 @@
 //! Finds the beginning and the end of the copying of blobs that have lost a holder.
 //!
-//! Example: a node dies with 40 blobs, which starts a sync. It is complete when they have two living holders again. A blob whose
-//! last holder dies meanwhile is left out.
+//! Example: a node dies with 40 blobs, which starts a sync. It is complete when they have two living holders again, or are in
+//! the object store. A blob whose last holder dies meanwhile is left out.
 
 use alloc::collections::BTreeSet;
 
@@ -26,9 +26,9 @@ impl Copying {
         alive: &BTreeSet<NodeId>,
         now: Moment,
     ) -> Option<Incident> {
-        let copies = |id: &BlobId| {
-            catalog.blobs().get(id).map_or(0, |it| it.holders.intersection(alive).count())
-        };
+        let copies = |id: &BlobId| catalog.copies(id, alive);
+        let is_done =
+            |id: &BlobId| catalog.store().blobs.contains(id) || copies(id) >= limits::COPIES_MIN;
         let has_started = !self.0.is_empty();
         self.0.retain(|id| copies(id) > 0);
         let old = catalog
@@ -39,7 +39,7 @@ impl Copying {
         if !has_started {
             return Some(Incident::SyncStarted { blobs });
         }
-        self.0.iter().all(|id| copies(id) >= limits::COPIES_MIN).then(|| {
+        self.0.iter().all(is_done).then(|| {
             self.0.clear();
             Incident::SyncCompleted { blobs }
         })

@@ -3,20 +3,27 @@
 //! Example: a task has the argument `ringrift-data:blake3:3f9c...`. Its node looks the digest up in the catalog, fetches the file
 //! from gpu-1 and gpu-2, and puts its path in the place of the argument. The bytes of a blob never pass through the log.
 
+mod blob_map;
 mod grants;
+mod holders;
+mod parts;
 mod retention;
 mod safety;
 mod stored;
 
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
 pub use ringrift_spec::data::placement::Placement;
-pub use ringrift_spec::data::{BlobId, DataWord};
+pub use ringrift_spec::data::{BlobId, DataWord, DigestRange};
 use serde::{Deserialize, Serialize};
 
+pub use self::blob_map::{BlobMap, BlobSet};
+use self::holders::Holdings;
+pub use self::holders::{Differences, Holders};
+use self::parts::Retainers;
 use self::retention::Retention;
 pub use self::retention::UploadUsage;
 use self::safety::Safety;
@@ -32,7 +39,7 @@ pub struct Blob {
     /// Its length.
     pub bytes: u64,
     /// Nodes that have it on their disks, at most [`limits::HOLDERS_MAX`]. It is lost without one, unless it is stored.
-    pub holders: BTreeSet<NodeId>,
+    pub holders: Holders,
     /// The name that a person gave it. A blob with a name is never cleaned up.
     pub name: Option<String>,
     /// When a node last stored it, or a new run named it.
@@ -159,9 +166,9 @@ pub enum DataChange {
 /// All blobs of the cluster.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Catalog {
-    blobs: BTreeMap<BlobId, Blob>,
+    blobs: BlobMap<Blob>,
     /// The blobs that neither a node nor the object store has.
-    lost: BTreeSet<BlobId>,
+    lost: BlobSet,
     #[serde(skip)]
     pub(crate) retention: Retention,
     /// When the cluster reached format 10. Earlier work keeps [`Placement::Whole`].
@@ -173,57 +180,54 @@ pub struct Catalog {
     pub(crate) grants: grants::BlobGrants,
     #[serde(skip)]
     pub(crate) own_backups: BTreeSet<Moment>,
+    /// This and the next follow from the other fields.
+    #[serde(skip)]
+    holdings: Holdings,
+    #[serde(skip)]
+    retainers: Retainers,
 }
 
-/// The differences between the disk of a node and the catalog.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Differences {
-    /// Blobs on the disk that the catalog does not have.
-    pub unknown: Vec<BlobId>,
-    /// Blobs on the disk whose records lack the node, and have room for it.
-    pub unlisted: Vec<BlobId>,
-    /// Blobs whose records name the node, and that are not on the disk.
-    pub missing: Vec<BlobId>,
+/// How much a catalog takes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct CatalogLimits {
+    /// See [`limits::BLOBS_MAX`].
+    pub blobs: usize,
+    /// See [`limits::BLOB_PARTS_MAX`].
+    pub parts: usize,
+}
+
+impl CatalogLimits {
+    /// Those from format 12 on.
+    pub const REAL: Self = Self { blobs: limits::BLOBS_MAX, parts: limits::BLOB_PARTS_MAX };
+    /// Replicas of earlier releases refuse more, so all must.
+    pub(crate) const BELOW_FORMAT_12: Self = Self { blobs: 100_000, parts: 500_000 };
 }
 
 impl Catalog {
     /// The records by digest.
     #[must_use]
-    pub const fn blobs(&self) -> &BTreeMap<BlobId, Blob> {
+    pub const fn blobs(&self) -> &BlobMap<Blob> {
         &self.blobs
     }
 
     /// The blobs that neither a node nor the object store has.
     #[must_use]
-    pub const fn lost(&self) -> &BTreeSet<BlobId> {
+    pub const fn lost(&self) -> &BlobSet {
         &self.lost
     }
 
-    /// Compares the catalog with the blobs on the disk of a node.
-    #[must_use]
-    pub fn compare(&self, node: &NodeId, on_disk: &BTreeSet<BlobId>) -> Differences {
-        let unknown = on_disk.iter().filter(|id| !self.blobs.contains_key(id)).copied().collect();
-        let mut differences = Differences { unknown, ..Differences::default() };
-        for (id, Blob { holders, .. }) in &self.blobs {
-            match (on_disk.contains(id), holders.contains(node)) {
-                (true, false) if holders.len() < limits::HOLDERS_MAX => {
-                    differences.unlisted.push(*id)
-                }
-                (false, true) => differences.missing.push(*id),
-                (true | false, _) => {}
-            }
-        }
-        differences
+    /// Computes the fields that a snapshot lacks.
+    pub(crate) fn rebuild_index(&mut self) {
+        self.holdings = Holdings::of(&mut self.blobs);
+        self.retainers = Retainers::of(&self.retention.parts);
     }
 
-    /// The blobs that have a copy on a node of `alive`, but too few of them.
-    pub fn endangered<'a>(
-        &'a self,
-        alive: &'a BTreeSet<NodeId>,
-    ) -> impl Iterator<Item = (&'a BlobId, &'a Blob)> {
-        let too_few = 1..limits::COPIES_MIN.min(alive.len());
-        let copies = |blob: &Blob| blob.holders.iter().filter(|node| alive.contains(*node)).count();
-        self.blobs.iter().filter(move |(_, blob)| too_few.contains(&copies(blob)))
+    /// Whether both say the same about each blob. It costs almost nothing if one is an unchanged copy of the other.
+    pub(crate) fn has_same_blobs(&self, other: &Self) -> bool {
+        self.blobs == other.blobs
+            && self.retention == other.retention
+            && self.pinned() == other.pinned()
+            && self.lasting() == other.lasting()
     }
 
     /// Marks a blob as used. Returns false if it is not known.
@@ -234,7 +238,12 @@ impl Catalog {
     }
 
     /// Carries a change out, or returns its problem and changes nothing.
-    pub(crate) fn apply(&mut self, change: &DataChange, now: Moment) -> Result<(), String> {
+    pub(crate) fn apply(
+        &mut self,
+        change: &DataChange,
+        now: Moment,
+        room: CatalogLimits,
+    ) -> Result<(), String> {
         let count = match change {
             DataChange::Hold { blobs, node: _ } => blobs.len(),
             DataChange::Lose { blobs, .. }
@@ -260,14 +269,12 @@ impl Catalog {
             return Err(format!("names {count} of at most {} blobs", limits::BATCH_ITEMS_MAX));
         }
         match change {
-            DataChange::Hold { node, blobs } => return self.hold(node, blobs, now),
+            DataChange::Hold { node, blobs } => self.hold(node, blobs, now, room.blobs)?,
             DataChange::Lose { node, blobs } => self.lose(node, blobs),
             DataChange::GiveUp { node, blobs } => self.give_up(node, blobs),
             DataChange::SetLasting { nodes } => self.safety.lasting.clone_from(nodes),
-            DataChange::Pin { blobs } => {
-                self.safety.pinned.extend(blobs.iter().filter(|id| self.blobs.contains_key(id)))
-            }
-            DataChange::Unpin => self.safety.pinned.clear(),
+            DataChange::Pin { blobs } => self.pin(blobs),
+            DataChange::Unpin => self.safety.pinned = BlobSet::default(),
             DataChange::SetAlarm(alarm) => self.safety.alarm = *alarm,
             DataChange::Isolate(is_on) => {
                 if *is_on {
@@ -279,7 +286,7 @@ impl Catalog {
             DataChange::Grant { scope, blobs } => self.grant(scope, blobs.iter().copied()),
             DataChange::Name { blob, name } => self.rename(blob, None, name.as_ref())?,
             DataChange::Forget { blobs, unused_since } => self.forget(blobs, *unused_since),
-            DataChange::Retain { blob, parts } => self.retain(*blob, parts)?,
+            DataChange::Retain { blob, parts } => self.retain(*blob, parts, room.parts)?,
             DataChange::Renew { blobs } => {
                 for id in blobs {
                     self.touch(id, now);
@@ -298,40 +305,12 @@ impl Catalog {
         }
         Ok(())
     }
-
-    fn lose(&mut self, node: &NodeId, blobs: &[BlobId]) {
-        for id in blobs {
-            let Some(blob) = self.blobs.get_mut(id) else { continue };
-            let was_last_holder = blob.holders.remove(node) && blob.holders.is_empty();
-            if was_last_holder && !self.store().blobs.contains(id) {
-                self.lost.insert(*id);
-            }
-        }
-    }
-
-    fn hold(&mut self, node: &NodeId, blobs: &[(BlobId, u64)], now: Moment) -> Result<(), String> {
-        let new = blobs.iter().filter(|(id, _)| !self.blobs.contains_key(id)).count();
-        if self.blobs.len() + new > limits::BLOBS_MAX {
-            let most = limits::BLOBS_MAX;
-            return Err(format!(
-                "has no room: the cluster keeps {most} blobs. Remove data, or forget ended runs"
-            ));
-        }
-        for (id, bytes) in blobs {
-            let first = || Blob { bytes: *bytes, holders: BTreeSet::new(), name: None, used: now };
-            let blob = self.blobs.entry(*id).or_insert_with(first);
-            blob.used = now;
-            if blob.holders.len() < limits::HOLDERS_MAX {
-                blob.holders.insert(node.clone());
-            }
-            self.lost.remove(id);
-        }
-        Ok(())
-    }
 }
 
 #[cfg(test)]
 mod tests {
+    use alloc::collections::BTreeMap;
+
     use super::*;
 
     const A: BlobId = BlobId([0x1f; 32]);
@@ -345,7 +324,11 @@ mod tests {
         let mut catalog = Catalog::default();
         for (name, id) in holders {
             catalog
-                .apply(&DataChange::Hold { node: node(name), blobs: vec![(*id, 5)] }, Moment(10))
+                .apply(
+                    &DataChange::Hold { node: node(name), blobs: vec![(*id, 5)] },
+                    Moment(10),
+                    CatalogLimits::REAL,
+                )
                 .unwrap();
         }
         catalog
@@ -362,12 +345,20 @@ mod tests {
         );
         for (name, lost) in [("a", 0), ("b", 1)] {
             catalog
-                .apply(&DataChange::Lose { node: node(name), blobs: vec![A] }, Moment(11))
+                .apply(
+                    &DataChange::Lose { node: node(name), blobs: vec![A] },
+                    Moment(11),
+                    CatalogLimits::REAL,
+                )
                 .unwrap();
             assert_eq!(catalog.lost().len(), lost);
         }
         catalog
-            .apply(&DataChange::Hold { node: node("c"), blobs: vec![(A, 5)] }, Moment(12))
+            .apply(
+                &DataChange::Hold { node: node("c"), blobs: vec![(A, 5)] },
+                Moment(12),
+                CatalogLimits::REAL,
+            )
             .unwrap();
         assert!(catalog.lost().is_empty());
     }
@@ -378,12 +369,17 @@ mod tests {
         let mut catalog = held(&[("a", A), ("a", B), ("a", third)]);
         catalog.touch(&A, Moment(20));
         catalog
-            .apply(&DataChange::Name { blob: B, name: Some("book".into()) }, Moment(21))
+            .apply(
+                &DataChange::Name { blob: B, name: Some("book".into()) },
+                Moment(21),
+                CatalogLimits::REAL,
+            )
             .unwrap();
         catalog
             .apply(
                 &DataChange::Forget { blobs: vec![A, B, third], unused_since: Moment(20) },
                 Moment(22),
+                CatalogLimits::REAL,
             )
             .unwrap();
         assert_eq!(Vec::from_iter(catalog.blobs().keys()), [&B, &A]);
@@ -392,11 +388,26 @@ mod tests {
     #[test]
     fn a_disk_is_compared_with_the_catalog() {
         let unknown = BlobId([3; 32]);
-        let found = held(&[("a", A), ("b", B)]).compare(&node("a"), &[B, unknown].into());
+        let found = held(&[("a", A), ("b", B)]).compare(
+            &node("a"),
+            &[B, unknown].into(),
+            DigestRange::default(),
+        );
         assert_eq!(
             found,
             Differences { unknown: vec![unknown], unlisted: vec![B], missing: vec![A] }
         );
+    }
+
+    #[test]
+    fn a_comparison_finds_only_the_missing_blobs_of_its_range() {
+        let catalog = held(&[("a", A), ("a", B)]);
+        let missing = |after, through| {
+            catalog.compare(&node("a"), &BTreeSet::new(), DigestRange { after, through }).missing
+        };
+        assert_eq!(missing(None, Some(B)), [B]);
+        assert_eq!(missing(Some(B), None), [A]);
+        assert_eq!(missing(Some(B), Some(B)), []);
     }
 
     #[test]

@@ -40,6 +40,7 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
 pub use autoscaling::Wanted;
+pub use blob_retention::{BlobFacts, CleanUp};
 pub use events::EventPage;
 pub use items::arrays::ArrayStatus;
 pub use items::claims::check_claim;

@@ -13,6 +13,7 @@ use crate::id::NodeId;
 use crate::limits;
 
 const ALGORITHM: &str = "blake3:";
+const DIGITS: &[u8; 16] = b"0123456789abcdef";
 const INPUT: &str = "ringrift-data:";
 const LIST: &str = "ringrift-list:";
 const OUTPUT: &str = "ringrift-output:";
@@ -26,18 +27,28 @@ impl BlobId {
     /// Its 64 digits.
     #[must_use]
     pub fn digits(&self) -> String {
-        let digits = self.0.iter().flat_map(|byte| [byte >> 4, byte & 15]);
-        digits.filter_map(|digit| char::from_digit(digit.into(), 16)).collect()
+        let mut digits = String::with_capacity(2 * self.0.len());
+        for byte in self.0 {
+            digits.push(DIGITS[usize::from(byte >> 4)].into());
+            digits.push(DIGITS[usize::from(byte & 15)].into());
+        }
+        digits
     }
 
     /// Reads 64 digits in lower case.
     #[must_use]
     pub fn of_digits(digits: &str) -> Option<Self> {
-        let digit = |letter: u8| b"0123456789abcdef".iter().position(|it| *it == letter);
-        let (pairs, []) = digits.as_bytes().as_chunks() else { return None };
-        let bytes =
-            pairs.iter().map(|[high, low]| u8::try_from(digit(*high)? << 4 | digit(*low)?).ok());
-        Some(Self(bytes.collect::<Option<Vec<_>>>()?.try_into().ok()?))
+        let value = |digit: u8| match digit {
+            b'0'..=b'9' => Some(digit - b'0'),
+            b'a'..=b'f' => Some(digit - b'a' + 10),
+            _ => None,
+        };
+        let digits: &[u8; 64] = digits.as_bytes().try_into().ok()?;
+        let mut bytes = [0; 32];
+        for (byte, [high, low]) in bytes.iter_mut().zip(digits.as_chunks().0) {
+            *byte = value(*high)? << 4 | value(*low)?;
+        }
+        Some(Self(bytes))
     }
 
     /// The digests that stand anywhere in a text.
@@ -80,7 +91,24 @@ impl TryFrom<String> for BlobId {
 
 impl From<BlobId> for String {
     fn from(id: BlobId) -> Self {
-        id.to_string()
+        [ALGORITHM, &id.digits()].concat()
+    }
+}
+
+/// Consecutive digests. The default has all.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct DigestRange {
+    /// The last digest before it.
+    pub after: Option<BlobId>,
+    /// Its own last digest.
+    pub through: Option<BlobId>,
+}
+
+impl DigestRange {
+    /// Whether it has a digest.
+    #[must_use]
+    pub fn contains(&self, id: &BlobId) -> bool {
+        self.after.is_none_or(|after| after < *id) && self.through.is_none_or(|last| *id <= last)
     }
 }
 

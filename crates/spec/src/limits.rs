@@ -247,8 +247,10 @@ pub const TASK_WORDS_MAX: usize = 256;
 
 /// Backups that a cluster remembers as its own: more than `--backups-kept` allows. It forgets the oldest.
 pub const OWN_BACKUPS_MAX: usize = 100_000;
-/// Blobs of the catalog. The digests of all of them fit into one request of a node.
-pub const BLOBS_MAX: usize = 100_000;
+/// Blobs of the catalog: those of twenty Trainings that have run for a month. Each takes up to 1 KiB in each replica.
+pub const BLOBS_MAX: usize = 1_000_000;
+/// Digests in one request of a node that compares its disk with the catalog. They take 7 MiB.
+pub const BLOBS_COMPARED_MAX: usize = 100_000;
 /// Earlier clusters that a restored one remembers, to find their blobs and backups in the object store.
 pub const CLUSTER_ANCESTORS_MAX: usize = 1_000;
 /// Tasks with a checkpoint. A task gives its place up when it succeeds or its run is forgotten.
@@ -275,8 +277,8 @@ pub const LOG_COPIES_MAX: usize = 2_000;
 pub const LOG_COPIES_BYTES_MAX: u64 = 256 * 1024 * 1024;
 /// Items whose interrupted starts are counted, in about 5 MiB. Ended ones are forgotten first.
 pub const INTERRUPTED_ITEMS_MAX: usize = 100_000;
-/// Parts of all blobs together; a part counts once for each blob that retains it. They take about 25 MiB in each replica.
-pub const BLOB_PARTS_MAX: usize = 500_000;
+/// Parts of all blobs together; a part counts once for each blob that retains it. They take about 200 MiB in each replica.
+pub const BLOB_PARTS_MAX: usize = 5_000_000;
 /// Blobs that the tokens of one queue may have uploaded, so that one queue cannot fill the catalog.
 pub const QUEUE_UPLOADS_MAX: usize = 20_000;
 /// Bytes that the tokens of one queue may have uploaded, unless `ringrift data quota` sets another amount.

@@ -253,7 +253,7 @@ impl Fleet {
             self.looked_at = self.now;
             let seen = &std::mem::replace(&mut self.was_alive, alive.clone()) | &alive;
             self.change(absence::give_up(self.machine.catalog(), &seen, self.machine.format()))?;
-            self.change(self.machine.freeze().clean_up(self.now))?;
+            self.change(self.machine.freeze().clean_up(self.now).changes)?;
             self.check_retention()?;
         }
         Ok(())

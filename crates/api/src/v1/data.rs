@@ -1,7 +1,6 @@
 //! Data by digest.
 
 use std::io;
-use std::ops::Bound;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,7 +13,7 @@ use futures::TryStreamExt as _;
 use ringrift_blobs::data::{DataError, Source};
 use ringrift_client::ClientError;
 use ringrift_core::command::{Command, FORMAT_11};
-use ringrift_core::data::{BlobId, Catalog, DataChange, Differences};
+use ringrift_core::data::{BlobId, Catalog, DataChange, Differences, DigestRange};
 use ringrift_core::id::{NodeId, RunId};
 use ringrift_core::limits;
 use ringrift_core::machine::Machine;
@@ -128,7 +127,10 @@ pub(crate) async fn missing(
         queue.as_ref().is_none_or(|queue| catalog.is_upload_of(queue, id))
             && scope.as_ref().is_none_or(|scope| catalog.belongs_to(scope, id))
             && (catalog.store().blobs.contains(id)
-                || catalog.blobs().get(id).is_some_and(|blob| !blob.holders.is_disjoint(&alive)))
+                || catalog
+                    .blobs()
+                    .get(id)
+                    .is_some_and(|blob| blob.holders.among(&alive).next().is_some()))
     };
     let there = requests
         .view_own(|it| blobs.iter().copied().filter(|id| is_there(it.catalog(), id)).collect())?;
@@ -213,11 +215,11 @@ pub(crate) async fn list(
     State(requests): State<Arc<Requests>>,
     UrlQuery(BlobsQuery { after, all }): UrlQuery<BlobsQuery>,
 ) -> Answer<BlobPage> {
-    let after = after.as_deref().map(digest).transpose()?.map_or(Bound::Unbounded, Bound::Excluded);
+    let after = after.as_deref().map(digest).transpose()?;
     let catalog = requests.view(|machine| Arc::clone(machine.catalog())).await?;
     let queue = own_queue();
     let is_own = |id: &BlobId| queue.as_ref().is_none_or(|queue| catalog.is_upload_of(queue, id));
-    let ids = catalog.blobs().range((after, Bound::Unbounded)).map(|(id, _)| *id);
+    let ids = catalog.blobs().range(DigestRange { after, through: None }).map(|(id, _)| *id);
     let mut wanted =
         ids.filter(|id| is_own(id) && (all || catalog.name(id, queue.as_ref()).is_some()));
     let blobs: Vec<_> = wanted
@@ -445,7 +447,8 @@ pub(crate) async fn compare(
     let node = convert::id("node_id", &node_id)?;
     let on_disk = blobs.iter().map(|text| digest(text)).collect::<Result<_, _>>()?;
     let catalog = requests.view(|machine| Arc::clone(machine.catalog())).await?;
-    let Differences { unknown, unlisted, missing } = catalog.compare(&node, &on_disk);
+    let Differences { unknown, unlisted, missing } =
+        catalog.compare(&node, &on_disk, DigestRange::default());
     let unknown = unknown.iter().map(ToString::to_string).collect();
     let to_report = unlisted.iter().chain(&missing).map(ToString::to_string).collect();
     Ok(Json(Compared { unknown, to_report }))

@@ -102,7 +102,7 @@ impl Data {
         let own = connections.consensus.as_ref().and_then(|replica| {
             replica.read(|machine| Some(machine.catalog().blobs().get(&id)?.holders.clone()))
         });
-        let own = Vec::from_iter(own.iter().flatten().map(ToString::to_string));
+        let own = Vec::from_iter(own.unwrap_or_default().iter().map(ToString::to_string));
         let (holders, has_room) = self.holders_among(&own);
         if !holders.is_empty() {
             return Ok((holders, has_room));

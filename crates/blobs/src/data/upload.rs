@@ -194,7 +194,7 @@ impl Data {
         let is_here = self.0.store.bytes(id).is_some();
         let names = consensus.read(|machine| {
             let catalog = machine.catalog();
-            let holders = catalog.blobs().get(&id).into_iter().flat_map(|it| &it.holders);
+            let holders = catalog.blobs().get(&id).into_iter().flat_map(|blob| blob.holders.iter());
             // Voters tend to share a link.
             Vec::from_iter(
                 holders

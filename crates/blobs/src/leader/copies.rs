@@ -110,7 +110,7 @@ pub(super) async fn forget(consensus: &Consensus, data: &Data) {
         let format = consensus.read(Machine::format);
         let now = consensus.next_moment();
         let changes = aside(move || {
-            [absence::give_up(facts.catalog(), &seen, format), facts.clean_up(now)].concat()
+            [absence::give_up(facts.catalog(), &seen, format), facts.clean_up(now).changes].concat()
         });
         if let Err(error) = change_data(consensus, changes.await.unwrap_or_default()).await {
             tracing::debug!(%error, "cannot clean the catalog up");

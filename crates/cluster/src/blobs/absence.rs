@@ -14,9 +14,12 @@ pub const LOOK_PERIOD: Duration = Duration::from_secs(60);
 /// The changes for all holders that were `seen` at neither look.
 #[must_use]
 pub fn give_up(catalog: &Catalog, seen: &BTreeSet<NodeId>, format: u16) -> Vec<DataChange> {
+    if catalog.holders().all(|node| seen.contains(node)) {
+        return Vec::new();
+    }
     let mut absent = BTreeMap::<&NodeId, Vec<BlobId>>::new();
-    for (id, blob) in catalog.blobs() {
-        for node in blob.holders.difference(seen) {
+    for (id, blob) in catalog.blobs().iter() {
+        for node in blob.holders.iter().filter(|node| !seen.contains(*node)) {
             absent.entry(node).or_default().push(*id);
         }
     }

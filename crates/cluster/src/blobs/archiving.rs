@@ -6,7 +6,7 @@
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
-use ringrift_core::data::{BlobId, Catalog, DataChange};
+use ringrift_core::data::{BlobId, BlobSet, Catalog, DataChange};
 use ringrift_core::id::NodeId;
 use ringrift_core::machine::Frozen;
 use ringrift_core::time::Moment;
@@ -30,9 +30,12 @@ impl Round {
     #[must_use]
     pub fn of(facts: &Frozen) -> Self {
         let catalog = facts.catalog();
-        let mut needed = &facts.live_blobs() - catalog.lost();
-        needed.extend(facts.kept_checkpoints().intersection(&catalog.store().blobs));
-        let mut open = &needed - &catalog.store().blobs;
+        let stored = &catalog.store().blobs;
+        let mut needed = facts.live_blobs();
+        needed.retain(|id| !catalog.lost().contains(id));
+        needed.extend(facts.kept_checkpoints().into_iter().filter(|id| stored.contains(id)));
+        let unstored = catalog.outside_store().map(|(id, _)| *id);
+        let mut open = BTreeSet::from_iter(unstored.filter(|id| needed.contains(id)));
         if open.is_empty() {
             return Self { needed, uploads: Vec::new() };
         }
@@ -53,7 +56,7 @@ impl Round {
     #[must_use]
     pub fn pins(&self, catalog: &Catalog) -> Vec<DataChange> {
         let blobs = Vec::from_iter(self.uploads.iter().map(|(id, _)| *id));
-        if BTreeSet::from_iter(blobs.iter().copied()) == *catalog.pinned() {
+        if BlobSet::from_iter(blobs.iter().copied()) == *catalog.pinned() {
             return Vec::new();
         }
         [DataChange::Unpin]
@@ -89,7 +92,7 @@ impl Round {
 pub fn corrections(catalog: &Catalog, listing: &Listing) -> Vec<DataChange> {
     let mut found = Vec::new();
     let mut vanished = Vec::new();
-    for (id, blob) in catalog.blobs() {
+    for (id, blob) in catalog.blobs().iter() {
         let is_recorded = catalog.store().blobs.contains(id);
         let is_listed = listing.get(id) == Some(&blob.bytes);
         if is_listed && !is_recorded {

@@ -7,7 +7,7 @@ use alloc::collections::{BTreeSet, VecDeque};
 use alloc::vec::Vec;
 use core::cell::LazyCell;
 
-use ringrift_core::data::BlobId;
+use ringrift_core::data::{self, BlobId};
 use ringrift_core::id::NodeId;
 use ringrift_core::limits::COPIES_MIN;
 use ringrift_core::machine::Frozen;
@@ -152,14 +152,17 @@ pub fn shortfalls(
     let live = LazyCell::new(|| facts.live_blobs());
     let copies_wanted = COPIES_MIN.min(alive.len());
     let mut shortfalls = Vec::new();
-    for (id, blob) in catalog.blobs() {
-        let copies = blob.holders.intersection(alive).count();
-        if copies == 0 || catalog.store().blobs.contains(id) {
+    for (id, blob) in catalog.outside_store() {
+        let copies = blob.holders.among(alive).count();
+        if copies == 0 {
             continue;
         }
-        let must_last = !lasting.is_empty() && !catalog.is_safe(id, &lasting) && live.contains(id);
+        let must_last = !lasting.is_empty()
+            && !data::is_safe(false, blob.holders.iter(), &lasting)
+            && live.contains(id);
         if must_last || copies < copies_wanted {
-            shortfalls.push(Shortfall { id: *id, holders: &blob.holders & alive, must_last });
+            let holders = blob.holders.among(alive).cloned().collect();
+            shortfalls.push(Shortfall { id: *id, holders, must_last });
         }
     }
     shortfalls

@@ -40,7 +40,7 @@ pub fn witnesses(
     if catalog.store().blobs.contains(&id) {
         witnesses.push(Witness::Store);
     }
-    let mut others = Vec::from_iter(blob.holders.intersection(alive).cloned());
+    let mut others = Vec::from_iter(blob.holders.among(alive).cloned());
     others.retain(|node| node != asker);
     others.sort_by_key(|node| !lasting.contains(node));
     witnesses.extend(others.into_iter().map(Witness::Node));

@@ -4,7 +4,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use core::cell::LazyCell;
 use core::time::Duration;
 
-use ringrift_core::data::{Alarm, BlobId, Risk};
+use ringrift_core::data::{self, Alarm, BlobId, Risk};
 use ringrift_core::id::NodeId;
 use ringrift_core::machine::Frozen;
 
@@ -24,14 +24,11 @@ pub fn survey(
     let lasting = lasting & alive;
     let valuable = LazyCell::new(|| facts.valuable_blobs());
     let mut risks = BTreeMap::new();
-    for id in catalog.blobs().keys() {
-        if catalog.store().blobs.contains(id) {
-            continue;
-        }
-        let risk = match catalog.copies(id, alive) {
+    for (id, blob) in catalog.outside_store() {
+        let risk = match blob.holders.among(alive).count() {
             0 => Risk::Lost,
             1 => Risk::OneCopy,
-            _ if !catalog.is_safe(id, &lasting) => Risk::Exposed,
+            _ if !data::is_safe(false, blob.holders.iter(), &lasting) => Risk::Exposed,
             _ => continue,
         };
         if valuable.contains(id) {

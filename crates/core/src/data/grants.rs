@@ -2,13 +2,13 @@
 //!
 //! A namespace gets a blob by sending its bytes. A mention is not enough, since its tasks can print any digest.
 
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeMap;
 
-use super::{BlobId, Catalog};
+use super::{BlobId, BlobSet, Catalog};
 use crate::id::QueueName;
 
 /// By [scope](ringrift_spec::resources::pool::scope), beside its uploads; `None` without isolation. All blobs are in the catalog.
-pub(crate) type BlobGrants = Option<BTreeMap<QueueName, BTreeSet<BlobId>>>;
+pub(crate) type BlobGrants = Option<BTreeMap<QueueName, BlobSet>>;
 
 impl Catalog {
     /// Whether the runners of a namespace may read only its own blobs.

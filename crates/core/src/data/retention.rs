@@ -1,6 +1,4 @@
-//! The parts that blobs retain, and the uploads of queues.
-//!
-//! Example: a directory is a manifest that retains 30 parts. A run names only the manifest, and all 31 blobs stay as long as it does.
+//! The names and uploads that keep blobs, and the forgetting of the others.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -9,7 +7,8 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
-use super::{BlobId, Catalog, StoreRecord};
+use super::parts::Parts;
+use super::{BlobId, BlobMap, Catalog, StoreRecord};
 use crate::id::QueueName;
 use crate::limits;
 use crate::time::Moment;
@@ -18,9 +17,9 @@ use crate::time::Moment;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Retention {
     /// It has no cycle, and all of its blobs are in the catalog.
-    parts: BTreeMap<BlobId, BTreeSet<BlobId>>,
+    pub(super) parts: BlobMap<Parts>,
     /// Each queue has its own names, so that it cannot release a blob that others keep.
-    uploads: BTreeMap<QueueName, BTreeMap<BlobId, Option<String>>>,
+    uploads: BTreeMap<QueueName, BlobMap<Option<String>>>,
     /// In bytes, for the queues that do not have the default.
     quotas: BTreeMap<QueueName, u64>,
     pub(super) store: StoreRecord,
@@ -38,24 +37,6 @@ pub struct UploadUsage {
 }
 
 impl Catalog {
-    /// The blobs that a blob retains directly.
-    pub fn parts(&self, id: &BlobId) -> impl Iterator<Item = BlobId> + use<'_> {
-        self.retention.parts.get(id).into_iter().flatten().copied()
-    }
-
-    /// These blobs and all that they retain, at any depth.
-    #[must_use]
-    pub fn with_parts(&self, blobs: impl IntoIterator<Item = BlobId>) -> BTreeSet<BlobId> {
-        let mut found = BTreeSet::new();
-        let mut open = Vec::from_iter(blobs);
-        while let Some(id) = open.pop() {
-            if found.insert(id) {
-                open.extend(self.parts(&id));
-            }
-        }
-        found
-    }
-
     /// Whether a token of this queue has uploaded the blob.
     #[must_use]
     pub fn is_upload_of(&self, queue: &QueueName, id: &BlobId) -> bool {
@@ -73,14 +54,21 @@ impl Catalog {
         }
     }
 
+    /// The blobs that have any name.
+    pub(crate) fn named(&self) -> impl Iterator<Item = BlobId> {
+        let of_cluster = self.blobs.iter().map(|(id, blob)| (id, &blob.name));
+        let of_queues = self.retention.uploads.values().flat_map(BlobMap::iter);
+        of_cluster.chain(of_queues).filter(|(_, name)| name.is_some()).map(|(id, _)| *id)
+    }
+
     /// How much of its quota a queue uses.
     #[must_use]
     pub fn usage(&self, queue: &QueueName) -> UploadUsage {
         let Retention { uploads, quotas, parts: _, store: _ } = &self.retention;
-        let ids = uploads.get(queue).into_iter().flat_map(BTreeMap::keys);
+        let ids = uploads.get(queue).into_iter().flat_map(BlobMap::keys);
         let lengths = ids.filter_map(|id| self.blobs.get(id)).map(|blob| blob.bytes);
         UploadUsage {
-            blobs: uploads.get(queue).map_or(0, BTreeMap::len),
+            blobs: uploads.get(queue).map_or(0, BlobMap::len),
             bytes: lengths.fold(0, u64::saturating_add),
             bytes_max: quotas.get(queue).copied().unwrap_or(limits::QUEUE_UPLOAD_BYTES_DEFAULT),
         }
@@ -91,25 +79,6 @@ impl Catalog {
         self.blobs.get(id).is_some_and(|blob| blob.used < unused_since)
             && self.name(id, None).is_none()
             && !self.pinned().contains(id)
-    }
-
-    pub(super) fn retain(&mut self, blob: BlobId, parts: &[BlobId]) -> Result<(), String> {
-        if let Some(unknown) = parts.iter().chain([&blob]).find(|id| !self.blobs.contains_key(id)) {
-            return Err(format!("{unknown} is not known; store it first"));
-        }
-        if self.with_parts(parts.iter().copied()).contains(&blob) {
-            return Err(format!("{blob} cannot be a part of itself"));
-        }
-        let all = &mut self.retention.parts;
-        let new = parts.iter().filter(|id| all.get(&blob).is_none_or(|known| !known.contains(id)));
-        if all.values().map(BTreeSet::len).sum::<usize>() + new.count() > limits::BLOB_PARTS_MAX {
-            let most = limits::BLOB_PARTS_MAX;
-            return Err(format!(
-                "has no room: all blobs together may have {most} parts. Remove data, or forget ended runs"
-            ));
-        }
-        all.entry(blob).or_default().extend(parts);
-        Ok(())
     }
 
     pub(super) fn charge(&mut self, queue: &QueueName, id: BlobId) -> Result<(), String> {
@@ -130,9 +99,8 @@ impl Catalog {
 
     /// Makes a blob a named upload of a queue, even beyond its quota. A name that it has there stays.
     pub(crate) fn keep_for(&mut self, queue: QueueName, id: BlobId, name: &str) {
-        if self.blobs.contains_key(&id) {
-            let known = self.retention.uploads.entry(queue).or_default().entry(id).or_default();
-            known.get_or_insert_with(|| name.into());
+        if self.blobs.contains_key(&id) && self.name(&id, Some(&queue)).is_none() {
+            self.retention.uploads.entry(queue).or_default().insert(id, Some(name.into()));
         }
     }
 
@@ -175,20 +143,25 @@ impl Catalog {
     pub(crate) fn forget(&mut self, blobs: &[BlobId], unused_since: Moment) {
         let spare: BTreeSet<BlobId> =
             blobs.iter().copied().filter(|id| self.is_spare(id, unused_since)).collect();
-        let staying_parents = self.retention.parts.keys().copied().filter(|id| !spare.contains(id));
-        let retained = self.with_parts(staying_parents);
-        for id in spare.difference(&retained) {
-            self.remove(id);
+        let mut open = Vec::from_iter(spare.iter().copied());
+        while let Some(id) = open.pop() {
+            if !self.is_part(&id) {
+                open.extend(self.parts(&id).filter(|part| spare.contains(part)));
+                self.remove(&id);
+            }
         }
     }
 
     /// Removes every record of a blob.
     fn remove(&mut self, id: &BlobId) {
-        self.blobs.remove(id);
+        let Some(blob) = self.blobs.remove(id) else { return };
+        for node in blob.holders.iter() {
+            self.holdings.remove(node);
+        }
         self.lost.remove(id);
         self.safety.may_return.remove(id);
         self.retention.store.blobs.remove(id);
-        self.retention.parts.remove(id);
+        self.release_parts(id);
         if let Some(grants) = &mut self.grants {
             grants.retain(|_scope, granted| {
                 let was_last = granted.remove(id) && granted.is_empty();
@@ -210,7 +183,7 @@ mod tests {
 
     fn catalog() -> Catalog {
         let mut catalog = Catalog::default();
-        catalog.hold(&"a".parse().unwrap(), &ALL.map(|id| (id, 5)), Moment(1)).unwrap();
+        catalog.hold(&"a".parse().unwrap(), &ALL.map(|id| (id, 5)), Moment(1), 3).unwrap();
         catalog
     }
 
@@ -218,10 +191,12 @@ mod tests {
     fn parts_stay_as_long_as_the_blob_that_retains_them() {
         let mut catalog = catalog();
         let [root, part, leaf] = ALL;
-        catalog.retain(root, &[part]).unwrap();
-        catalog.retain(part, &[leaf]).unwrap();
-        assert!(catalog.retain(leaf, &[root]).unwrap_err().contains("itself"));
-        assert!(catalog.retain(root, &[BlobId([9; 32])]).unwrap_err().contains("not known"));
+        catalog.retain(root, &[part], 2).unwrap();
+        catalog.retain(part, &[leaf], 2).unwrap();
+        assert!(catalog.retain(leaf, &[root], 2).unwrap_err().contains("itself"));
+        assert!(catalog.retain(root, &[BlobId([9; 32])], 2).unwrap_err().contains("not known"));
+        assert!(catalog.retain(root, &[leaf], 2).unwrap_err().contains("no room"));
+        catalog.retain(root, &[part], 2).unwrap();
         catalog.touch(&root, Moment(5));
         catalog.forget(&ALL, Moment(5));
         assert_eq!(catalog.blobs().len(), 3);

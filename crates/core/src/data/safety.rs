@@ -8,13 +8,17 @@ use alloc::vec::Vec;
 use ringrift_spec::format::FORMAT_12;
 use serde::{Deserialize, Serialize};
 
-use super::{BlobId, Catalog};
+use super::{BlobId, BlobSet, Catalog};
 use crate::id::NodeId;
 
 /// Whether a blob with these copies is safe.
 #[must_use]
-pub fn is_safe(is_stored: bool, holders: &BTreeSet<NodeId>, lasting: &BTreeSet<NodeId>) -> bool {
-    is_stored || !holders.is_disjoint(lasting)
+pub fn is_safe<'a>(
+    is_stored: bool,
+    holders: impl IntoIterator<Item = &'a NodeId>,
+    lasting: &BTreeSet<NodeId>,
+) -> bool {
+    is_stored || holders.into_iter().any(|holder| lasting.contains(holder))
 }
 
 /// The part of the catalog that snapshots have from format 11 on.
@@ -22,8 +26,8 @@ pub fn is_safe(is_stored: bool, holders: &BTreeSet<NodeId>, lasting: &BTreeSet<N
 pub(crate) struct Safety {
     pub(super) lasting: BTreeSet<NodeId>,
     /// Blobs of which a holder was given up.
-    pub(super) may_return: BTreeSet<BlobId>,
-    pub(super) pinned: BTreeSet<BlobId>,
+    pub(super) may_return: BlobSet,
+    pub(super) pinned: BlobSet,
     pub(super) alarm: Alarm,
 }
 
@@ -103,7 +107,7 @@ impl Catalog {
 
     /// The blobs that are kept for an upload.
     #[must_use]
-    pub const fn pinned(&self) -> &BTreeSet<BlobId> {
+    pub const fn pinned(&self) -> &BlobSet {
         &self.safety.pinned
     }
 
@@ -116,7 +120,7 @@ impl Catalog {
     /// The living holders of a blob, and one more if it is in the store.
     #[must_use]
     pub fn copies(&self, id: &BlobId, alive: &BTreeSet<NodeId>) -> usize {
-        let holders = self.blobs.get(id).map_or(0, |blob| blob.holders.intersection(alive).count());
+        let holders = self.blobs.get(id).map_or(0, |blob| blob.holders.among(alive).count());
         holders + usize::from(self.store().blobs.contains(id))
     }
 
@@ -124,7 +128,7 @@ impl Catalog {
     #[must_use]
     pub fn is_safe(&self, id: &BlobId, lasting: &BTreeSet<NodeId>) -> bool {
         let Some(blob) = self.blobs.get(id) else { return false };
-        is_safe(self.store().blobs.contains(id), &blob.holders, lasting)
+        is_safe(self.store().blobs.contains(id), blob.holders.iter(), lasting)
     }
 
     /// The lost ones among a blob and its parts.
@@ -150,6 +154,12 @@ impl Catalog {
     /// Whether absent nodes could bring back all that a blob and its parts lack.
     pub(crate) fn may_return(&self, id: BlobId) -> bool {
         self.lost_parts(id).all(|id| self.safety.may_return.contains(&id))
+    }
+
+    pub(super) fn pin(&mut self, blobs: &[BlobId]) {
+        for id in blobs.iter().filter(|id| self.blobs.contains_key(id)) {
+            self.safety.pinned.insert(*id);
+        }
     }
 
     pub(super) fn give_up(&mut self, node: &NodeId, blobs: &[BlobId]) {

@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
-use super::{BlobId, Catalog, Safety};
+use super::{Blob, BlobId, BlobSet, Catalog, Safety};
 use crate::id::NodeId;
 use crate::limits;
 use crate::time::Moment;
@@ -17,7 +17,7 @@ pub struct StoreRecord {
     /// Its URL or path, so that a leader without one can say what it lacks.
     pub location: Option<String>,
     /// The blobs of the catalog that it has.
-    pub blobs: BTreeSet<BlobId>,
+    pub blobs: BlobSet,
     /// The clusters that this one was restored from, the latest first. Their blobs may be read.
     pub ancestors: Vec<String>,
 }
@@ -33,6 +33,11 @@ impl Catalog {
     #[must_use]
     pub fn unstored(&self) -> usize {
         self.blobs.len().saturating_sub(self.lost.len() + self.store().blobs.len())
+    }
+
+    /// The records of the blobs that it lacks. The others cost no time.
+    pub fn outside_store(&self) -> impl Iterator<Item = (&BlobId, &Blob)> {
+        self.blobs.outside(&self.store().blobs)
     }
 
     /// The times of the backups that this cluster has announced, as far as they may still be in the store.
@@ -52,7 +57,7 @@ impl Catalog {
     pub(super) fn set_store(&mut self, location: Option<&String>) {
         self.retention.store.location = location.cloned();
         if location.is_none() {
-            self.safety.pinned.clear();
+            self.safety.pinned = BlobSet::default();
             self.set_stored(&Vec::from_iter(self.store().blobs.iter().copied()), false);
         }
     }
@@ -79,12 +84,10 @@ impl Catalog {
         stored: &BTreeSet<BlobId>,
     ) {
         self.safety = Safety::default();
-        for (id, blob) in &mut self.blobs {
-            blob.holders.clear();
-            if on_disk.contains(id) {
-                blob.holders.insert(node.clone());
-            }
+        for (id, blob) in self.blobs.iter_mut() {
+            blob.holders = on_disk.contains(id).then(|| node.clone()).into_iter().collect();
         }
+        self.rebuild_index();
         let (present, absent): (Vec<BlobId>, Vec<BlobId>) =
             self.blobs.keys().partition(|id| stored.contains(id));
         self.set_stored(&present, true);
@@ -92,7 +95,7 @@ impl Catalog {
     }
 }
 
-fn include(set: &mut BTreeSet<BlobId>, id: BlobId, is_member: bool) {
+fn include(set: &mut BlobSet, id: BlobId, is_member: bool) {
     if is_member {
         set.insert(id);
     } else {
@@ -103,7 +106,7 @@ fn include(set: &mut BTreeSet<BlobId>, id: BlobId, is_member: bool) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::data::DataChange;
+    use crate::data::{CatalogLimits, DataChange};
     use crate::time::Moment;
 
     #[test]
@@ -123,7 +126,7 @@ mod tests {
             (stored(true), [0, 1, 0]),
             (DataChange::Forget { blobs: vec![id], unused_since: Moment(2) }, [0, 0, 0]),
         ] {
-            catalog.apply(&change, Moment(1)).unwrap();
+            catalog.apply(&change, Moment(1), CatalogLimits::REAL).unwrap();
             let counts = [catalog.unstored(), catalog.store().blobs.len(), catalog.lost().len()];
             assert_eq!(counts, expected, "{change:?}");
         }

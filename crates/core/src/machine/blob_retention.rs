@@ -1,13 +1,79 @@
 //! Finds the blobs that the cluster needs. It reads the results of all Jobs with outputs, so it works on a copy of the facts.
 
-use alloc::collections::BTreeSet;
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::string::String;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use super::Frozen;
+use super::state::history::History;
+use super::state::provenance::ProvenanceState;
+use super::{Frozen, Machine};
+use crate::cow_map::CowMap;
 use crate::data::{BlobId, Catalog, DataChange};
 use crate::id::{QueueName, RunId};
 use crate::limits;
-use crate::time::Moment;
+use crate::optimization::Optimization;
+use crate::run::Run;
+use crate::time::{Moment, Span};
+use crate::training::Training;
+
+/// The facts on which the searches of this module depend. While they stay equal, so do the results. A comparison skips all that
+/// two copies share, so its time does not grow with the unchanged blobs.
+#[derive(Debug, Clone)]
+pub struct BlobFacts {
+    catalog: Arc<Catalog>,
+    users: BlobUsers,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+struct BlobUsers {
+    runs: BTreeMap<RunId, Arc<Run>>,
+    trainings: BTreeMap<RunId, Arc<Training>>,
+    optimizations: BTreeMap<RunId, Arc<Optimization>>,
+    outputs: BTreeMap<RunId, CowMap<u32, (String, BlobId)>>,
+    history: History,
+    provenance: ProvenanceState,
+}
+
+impl BlobFacts {
+    /// Whether both have the same blobs with the same holders.
+    #[must_use]
+    pub fn has_same_records(&self, other: &Self) -> bool {
+        self.catalog.blobs() == other.catalog.blobs()
+    }
+}
+
+impl PartialEq for BlobFacts {
+    fn eq(&self, other: &Self) -> bool {
+        self.catalog.has_same_blobs(&other.catalog) && self.users == other.users
+    }
+}
+
+impl Machine {
+    /// A copy of the facts about blobs.
+    #[must_use]
+    pub fn blob_facts(&self) -> BlobFacts {
+        let facts = &self.facts;
+        let users = BlobUsers {
+            runs: facts.runs.clone(),
+            trainings: facts.trainings.clone(),
+            optimizations: facts.optimizations.clone(),
+            outputs: facts.outputs.clone(),
+            history: facts.history.clone(),
+            provenance: facts.provenance.clone(),
+        };
+        BlobFacts { catalog: Arc::clone(&facts.catalog), users }
+    }
+}
+
+/// The result of a search for blobs that nothing retains.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct CleanUp {
+    /// The changes that forget them.
+    pub changes: Vec<DataChange>,
+    /// The time at which the grace of a further one ends. Until then, the same [`BlobFacts`] need no other search.
+    pub next: Moment,
+}
 
 impl Frozen {
     /// The catalog.
@@ -91,8 +157,7 @@ impl Frozen {
     /// are always roots.
     fn reachable_from(&self, mut roots: Vec<BlobId>) -> BTreeSet<BlobId> {
         let catalog = self.catalog();
-        let named = catalog.blobs().keys().filter(|id| catalog.name(id, None).is_some());
-        roots.extend(named.copied());
+        roots.extend(catalog.named());
         for optimization in self.facts.optimizations.values() {
             let words = optimization.spec.data_words().unwrap_or_default();
             roots.extend(words.iter().filter_map(|word| word.blob()));
@@ -167,27 +232,34 @@ impl Frozen {
         of_run.chain(of_training).chain(output_files).chain(of_failed_tasks)
     }
 
-    /// The changes that forget all blobs which nothing retains.
+    /// Searches for the blobs that nothing retains.
     #[must_use]
-    pub fn clean_up(&self, now: Moment) -> Vec<DataChange> {
+    pub fn clean_up(&self, now: Moment) -> CleanUp {
         let unused_since = Moment(now.0.saturating_sub(limits::BLOB_GRACE.0));
         let catalog = self.catalog();
-        // The catalog protects a blob that is named, pinned or recently used.
-        let (mut spare, protected): (Vec<BlobId>, Vec<BlobId>) =
-            catalog.blobs().keys().partition(|id| catalog.is_spare(id, unused_since));
-        if spare.is_empty() {
-            return Vec::new();
-        }
-        let protected = self.with_parts_and_times(protected);
         let retained = self.retained_blobs();
-        spare.retain(|id| !retained.contains(id) && !protected.contains(id));
+        let mut spare = Vec::new();
+        let mut next = Moment::NEVER;
+        for (id, blob) in catalog.blobs().iter().filter(|(id, _)| !retained.contains(id)) {
+            if catalog.is_spare(id, unused_since) {
+                spare.push(*id);
+            } else if blob.used >= unused_since {
+                next = next.min(blob.used.after(limits::BLOB_GRACE).after(Span(1)));
+            }
+        }
+        if !spare.is_empty() {
+            // The catalog protects a blob that is named, pinned or recently used.
+            let protected = catalog.blobs().keys().filter(|id| !catalog.is_spare(id, unused_since));
+            let protected = self.with_parts_and_times(protected.copied().collect());
+            spare.retain(|id| !protected.contains(id));
+        }
 
         // A part can only go with or after the blobs that retain it, so blobs with parts come first.
         let has_no_parts = |id: &BlobId| catalog.parts(id).next().is_none();
-        spare.sort_by_key(has_no_parts);
-        spare
-            .chunks(limits::BATCH_ITEMS_MAX)
-            .map(|blobs| DataChange::Forget { blobs: blobs.to_vec(), unused_since })
-            .collect()
+        spare.sort_by_cached_key(has_no_parts);
+        let batches = spare.chunks(limits::BATCH_ITEMS_MAX);
+        let changes =
+            batches.map(|blobs| DataChange::Forget { blobs: blobs.to_vec(), unused_since });
+        CleanUp { changes: changes.collect(), next }
     }
 }

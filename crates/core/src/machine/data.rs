@@ -108,11 +108,12 @@ impl Machine {
     }
 
     pub(super) fn change_data(&mut self, change: &DataChange) -> Result<Reply, Refusal> {
+        let room = self.catalog_limits();
         let catalog = Arc::make_mut(&mut self.facts.catalog);
         let lost = catalog.lost().len();
         let alarm = catalog.alarm();
         let isolated = catalog.isolates();
-        catalog.apply(change, self.facts.now).map_err(|problem| invalid("data", problem))?;
+        catalog.apply(change, self.facts.now, room).map_err(|problem| invalid("data", problem))?;
         if catalog.lost().len() < lost {
             self.end_waits_for_holders();
         }

@@ -82,7 +82,7 @@ impl Machine {
         let mut held = BTreeMap::<&NodeId, u64>::new();
         for blob in shards.iter().filter_map(|shard| self.facts.catalog.blobs().get(shard)) {
             all = all.saturating_add(blob.bytes);
-            for node in &blob.holders {
+            for node in blob.holders.iter() {
                 let sum = held.entry(node).or_default();
                 *sum = sum.saturating_add(blob.bytes);
             }

@@ -52,7 +52,9 @@ impl KeptReport {
     #[must_use]
     pub fn lost_blob(&self, catalog: &Catalog) -> Option<BlobId> {
         match self {
-            Self::Stored(StoredResult { blob, at: 0, .. }) => catalog.lost().get(blob).copied(),
+            Self::Stored(StoredResult { blob, at: 0, .. }) if catalog.lost().contains(blob) => {
+                Some(*blob)
+            }
             Self::Stored(_) | Self::Text(_) => None,
         }
     }
@@ -204,7 +206,7 @@ impl Games {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::data::DataChange;
+    use crate::data::{CatalogLimits, DataChange};
     use crate::time::Moment;
 
     #[test]
@@ -214,9 +216,19 @@ mod tests {
         let node = || "a".parse().unwrap();
         let blob = BlobId([1; 32]);
         catalog
-            .apply(&DataChange::Hold { node: node(), blobs: vec![(blob, 9)] }, Moment(1))
+            .apply(
+                &DataChange::Hold { node: node(), blobs: vec![(blob, 9)] },
+                Moment(1),
+                CatalogLimits::REAL,
+            )
             .unwrap();
-        catalog.apply(&DataChange::GiveUp { node: node(), blobs: vec![blob] }, Moment(1)).unwrap();
+        catalog
+            .apply(
+                &DataChange::GiveUp { node: node(), blobs: vec![blob] },
+                Moment(1),
+                CatalogLimits::REAL,
+            )
+            .unwrap();
         let address = StoredResult { blob, at: 0, bytes: 9 };
         for (index, result) in
             (0..).zip(["{}", &format!(r#"{{"ringrift-result":"{address}"}}"#), "{}"])

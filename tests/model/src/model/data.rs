@@ -2,17 +2,25 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ringrift_core::data::{Alarm, Blob, BlobId, DataChange};
+use ringrift_core::data::{Alarm, BlobId, DataChange};
 use ringrift_core::event::Event;
 use ringrift_core::id::{NodeId, QueueName};
 use ringrift_core::time::Moment;
 
 use super::{Answer, INVALID, Model};
 
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct BlobRecord {
+    pub(crate) bytes: u64,
+    pub(crate) holders: BTreeSet<NodeId>,
+    pub(crate) name: Option<String>,
+    pub(crate) used: Moment,
+}
+
 #[derive(Debug, Clone)]
 pub(crate) struct BlobRow {
     pub(crate) id: BlobId,
-    pub(crate) record: Blob,
+    pub(crate) record: BlobRecord,
     pub(crate) parts: BTreeSet<BlobId>,
     /// The queues that are charged for it, with its name in each.
     pub(crate) uploads: BTreeMap<QueueName, Option<String>>,
@@ -104,7 +112,7 @@ impl Data {
 
     fn hold(&mut self, node: &NodeId, id: BlobId, bytes: u64, now: u64) {
         if !self.touch(id, now) {
-            let record = Blob { bytes, holders: [].into(), name: None, used: Moment(now) };
+            let record = BlobRecord { bytes, holders: [].into(), name: None, used: Moment(now) };
             self.blobs.push(BlobRow {
                 id,
                 record,

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ringrift_core::data::DataChange;
+use ringrift_core::data::{Blob, BlobSet, DataChange};
 use ringrift_core::id::WorkId;
 use ringrift_core::machine::{Machine, TaskState};
 use ringrift_core::ratings::Counted;
@@ -25,7 +25,9 @@ fn catalog(machine: &Machine, model: &Model) {
     let frozen = machine.freeze();
     assert_eq!(catalog.blobs().len(), data.blobs.len());
     for row in &data.blobs {
-        assert_eq!(catalog.blobs().get(&row.id), Some(&row.record));
+        let Blob { bytes, holders, name, used } = catalog.blobs().get(&row.id).expect("a record");
+        assert_eq!((*bytes, name, *used), (row.record.bytes, &row.record.name, row.record.used));
+        assert_eq!(Vec::from_iter(holders.iter()), Vec::from_iter(&row.record.holders));
         assert_eq!(BTreeSet::from_iter(catalog.parts(&row.id)), row.parts);
         assert_eq!(catalog.is_available(row.id), data.is_available(row.id));
         for (queue, name) in &row.uploads {
@@ -44,9 +46,9 @@ fn catalog(machine: &Machine, model: &Model) {
         assert_eq!((usage.bytes, usage.bytes_max), data.usage(&queue));
         assert_eq!(usage.blobs, data.ids(|it| it.uploads.contains_key(&queue)).len());
     }
-    assert_eq!(*catalog.lost(), data.ids(|it| it.is_lost()));
-    assert_eq!(*catalog.pinned(), data.ids(|it| it.pinned));
-    assert_eq!(catalog.store().blobs, data.ids(|it| it.stored));
+    assert_eq!(*catalog.lost(), BlobSet::from_iter(data.ids(|it| it.is_lost())));
+    assert_eq!(*catalog.pinned(), BlobSet::from_iter(data.ids(|it| it.pinned)));
+    assert_eq!(catalog.store().blobs, BlobSet::from_iter(data.ids(|it| it.stored)));
     assert_eq!(catalog.store().location, data.store);
     assert_eq!((catalog.lasting(), catalog.alarm()), (&data.lasting, data.alarm));
     assert!(catalog.own_backups().iter().eq(&data.own_backups));
@@ -54,10 +56,11 @@ fn catalog(machine: &Machine, model: &Model) {
     assert_eq!(frozen.essential_blobs(), model.needed_blobs(true));
     // By then only the blobs of the last entry are within their grace.
     let later = machine.now().0 + 600_000;
-    let spare = frozen.clean_up(Moment(later)).into_iter().flat_map(|change| match change {
-        DataChange::Forget { blobs, .. } => blobs,
-        other => panic!("no clean-up: {other:?}"),
-    });
+    let spare =
+        frozen.clean_up(Moment(later)).changes.into_iter().flat_map(|change| match change {
+            DataChange::Forget { blobs, .. } => blobs,
+            other => panic!("no clean-up: {other:?}"),
+        });
     assert_eq!(BTreeSet::from_iter(spare), model.spare_blobs(later));
 }
 

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use ringrift_cluster::blobs::last_seen::LastSeen;
 use ringrift_cluster::blobs::placement::{Placer, Shortfall, Sites, StoreUse, Target};
 use ringrift_core::command::{Claim, Command, Reply, WorkResult};
-use ringrift_core::data::{BlobId, DataChange, Differences};
+use ringrift_core::data::{BlobId, DataChange, Differences, DigestRange};
 use ringrift_core::id::{NodeId, Token, WorkId};
 use ringrift_core::queue::artifact::{Artifact, Checkpoint};
 use ringrift_core::time::{Moment, Span};
@@ -109,8 +109,11 @@ impl Fleet {
         let has_returned = self.host(name).absent_until.take().is_some();
         let must_compare = std::mem::take(&mut self.host(name).must_compare);
         if has_returned || must_compare || self.now.0.is_multiple_of(COMPARE_PERIOD.0) {
-            let Differences { unknown, unlisted, missing } =
-                self.machine.catalog().compare(name, &self.hosts[name].listing());
+            let Differences { unknown, unlisted, missing } = self.machine.catalog().compare(
+                name,
+                &self.hosts[name].listing(),
+                DigestRange::default(),
+            );
             self.host(name).disk.retain(|id| unknown.binary_search(id).is_err());
             self.host(name).damaged.retain(|id| unknown.binary_search(id).is_err());
             unlisted.into_iter().try_for_each(|id| self.report(name, id))?;
@@ -200,8 +203,13 @@ impl Fleet {
 
     /// Whether the catalog leads to a node that delivers a blob.
     pub(super) fn has_holder(&self, id: BlobId) -> bool {
-        let holders =
-            self.machine.catalog().blobs().get(&id).into_iter().flat_map(|it| &it.holders);
+        let holders = self
+            .machine
+            .catalog()
+            .blobs()
+            .get(&id)
+            .into_iter()
+            .flat_map(|blob| blob.holders.iter());
         holders
             .filter_map(|name| self.hosts.get(name))
             .any(|it| it.is_present() && it.disk.contains(&id))

@@ -1,5 +1,7 @@
 //! The bounds that the machine itself relies on. Tests lower them: the real ones take minutes to reach.
 
+use crate::command::FORMAT_12;
+use crate::data::CatalogLimits;
 use crate::limits;
 use crate::machine::Machine;
 
@@ -26,6 +28,8 @@ pub struct Bounds {
     pub runs: usize,
     /// Bytes of the ended tasks that Jobs keep.
     pub task_bytes: u64,
+    /// Blobs and their parts, from format 12 on.
+    pub catalog: CatalogLimits,
 }
 
 impl Bounds {
@@ -41,6 +45,7 @@ impl Bounds {
         claims_lost: limits::CLAIMS_LOST_MAX,
         runs: limits::RUNS_MAX,
         task_bytes: limits::TASK_ENDS_BYTES_MAX,
+        catalog: CatalogLimits::REAL,
     };
 
     /// Whether an item may leave its array and get a record of its own. `outstanding` items of the array
@@ -68,6 +73,14 @@ impl Machine {
     #[must_use]
     pub fn records(&self) -> u64 {
         self.index.records()
+    }
+
+    pub(in crate::machine) const fn catalog_limits(&self) -> CatalogLimits {
+        if self.facts.format >= FORMAT_12 {
+            self.bounds.catalog
+        } else {
+            CatalogLimits::BELOW_FORMAT_12
+        }
     }
 
     /// Whether new items are refused in all queues.

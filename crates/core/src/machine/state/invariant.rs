@@ -5,6 +5,7 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
+use crate::data::Catalog;
 use crate::id::{Token, WorkId};
 use crate::limits;
 use crate::machine::events::Events;
@@ -89,6 +90,8 @@ impl Machine {
             results,
             past_runs,
         } = Index::of(&self.facts);
+        let mut catalog = Catalog::clone(&self.facts.catalog);
+        catalog.rebuild_index();
         let kept = &self.index;
         let parts = [
             ("counts", kept.counts == counts),
@@ -119,6 +122,7 @@ impl Machine {
             ("active", kept.active == active),
             ("ended", kept.ended == ended),
             ("past_runs", kept.past_runs == past_runs),
+            ("catalog", *self.facts.catalog == catalog),
         ];
         for (part, same) in parts {
             findings.expect(same, "index follows facts", || {

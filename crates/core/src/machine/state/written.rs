@@ -210,6 +210,7 @@ impl<'de> Visitor<'de> for Parts {
             Arc::make_mut(&mut facts.catalog).own_backups =
                 parts.next_element()?.ok_or_else(|| missing(16))?;
         }
+        Arc::make_mut(&mut facts.catalog).rebuild_index();
         Ok(facts)
     }
 }

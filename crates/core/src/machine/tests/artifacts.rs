@@ -26,7 +26,7 @@ fn checkpoint((work_id, token): (WorkId, Token), number: usize, is_whole: bool) 
 }
 
 fn unneeded(bench: &Bench) -> Vec<BlobId> {
-    match bench.machine.freeze().clean_up(Moment::NEVER).pop() {
+    match bench.machine.freeze().clean_up(Moment::NEVER).changes.pop() {
         Some(DataChange::Forget { blobs, .. }) => blobs,
         _ => Vec::new(),
     }

@@ -40,7 +40,7 @@ fn a_run_keeps_the_parts_of_its_input_but_does_not_show_them_to_its_queue() {
     bench.apply(submit("run")).unwrap();
     let facts = bench.machine.freeze();
     assert_eq!(
-        facts.clean_up(Moment(crate::limits::BLOB_GRACE.0 + 9)),
+        facts.clean_up(Moment(crate::limits::BLOB_GRACE.0 + 9)).changes,
         [DataChange::Forget { blobs: vec![spare], unused_since: Moment(9) }]
     );
     assert!(facts.outputs_of(&QueueName::default()).is_empty());

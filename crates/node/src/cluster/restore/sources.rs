@@ -90,7 +90,8 @@ pub(super) fn from_file(
     let relocate = |machine: &mut Machine| {
         // A backup of the state alone keeps its holders, which gives time to copy their files by hand.
         let knows_blobs = has_blobs || stored.is_some();
-        let stored = stored.unwrap_or_else(|| machine.catalog().store().blobs.clone());
+        let stored =
+            stored.unwrap_or_else(|| machine.catalog().store().blobs.iter().copied().collect());
         if knows_blobs {
             machine.relocate_blobs(&node_id, &on_disk, &stored);
         }

@@ -26,7 +26,7 @@ pub fn blob_status(catalog: &Catalog, id: BlobId, queue: Option<&QueueName>) -> 
         parts: (!parts.is_empty()).then(|| BlobParts {
             count: parts.len(),
             bytes: lengths.fold(0, u64::saturating_add),
-            lost: parts.intersection(catalog.lost()).count(),
+            lost: parts.iter().filter(|part| catalog.lost().contains(part)).count(),
         }),
     })
 }

@@ -59,7 +59,7 @@ impl Archive<'_> {
         let mut uncopied = Uncopied::default();
         for ancestor in self.ancestors() {
             let mut wanted = Vec::new();
-            for id in catalog.store().blobs.union(catalog.lost()) {
+            for id in catalog.store().blobs.iter().chain(catalog.lost().iter()) {
                 if !stored.contains_key(id)
                     && !emptied.contains(id)
                     && let Some(blob) = catalog.blobs().get(id)

@@ -35,7 +35,7 @@ fn a_job_retains_its_rows_their_references_and_its_results() {
     let facts = bench.machine.freeze();
     let unused_since = Moment(bench.now + 1);
     assert_eq!(
-        facts.clean_up(unused_since.after(BLOB_GRACE)),
+        facts.clean_up(unused_since.after(BLOB_GRACE)).changes,
         [DataChange::Forget { blobs: vec![spare], unused_since }]
     );
     assert_eq!(Vec::from_iter(facts.outputs_of(&QueueName::default())), [results]);

@@ -26,7 +26,7 @@ fn runs_and_blobs_do_not_grow_with_the_generations_but_for_champions_and_manifes
         let mut world = Loop::new(spec(Order::Lockstep(1), generations), 8);
         world.rest();
         world.bench.now += 2 * limits::BLOB_GRACE.0;
-        for change in world.bench.machine.freeze().clean_up(Moment(world.bench.now)) {
+        for change in world.bench.machine.freeze().clean_up(Moment(world.bench.now)).changes {
             world.bench.apply(Command::ChangeData(change)).unwrap();
         }
         let machine = &world.bench.machine;
@@ -36,7 +36,7 @@ fn runs_and_blobs_do_not_grow_with_the_generations_but_for_champions_and_manifes
         let counts = (machine.runs().count(), machine.catalog().blobs().len());
         world.change(TrainingChange::Forget).unwrap();
         let [DataChange::Forget { blobs, .. }] =
-            &world.bench.machine.freeze().clean_up(Moment(world.bench.now))[..]
+            &world.bench.machine.freeze().clean_up(Moment(world.bench.now)).changes[..]
         else {
             panic!("one change")
         };
