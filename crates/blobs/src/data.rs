@@ -4,6 +4,7 @@
 
 mod archive;
 mod blocks;
+mod compare;
 mod damage;
 mod feeders;
 mod fetch;
@@ -17,6 +18,7 @@ mod store;
 mod transfer;
 mod trees;
 mod upload;
+mod versions;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU32;
@@ -38,19 +40,20 @@ use ringrift_cluster::blobs::last_seen::LastSeen;
 use ringrift_consensus::Consensus;
 use ringrift_core::data::BlobId;
 use ringrift_core::id::NodeId;
-use ringrift_core::limits;
 use ringrift_net::gossip::{Gossip, State};
 use ringrift_net::peers::Peers;
 use ringrift_net::relay::Relay;
 use ringrift_store::Bucket;
 use ringrift_system::clock::Clock;
-use ringrift_wire::data::{Compared, DataReport, OnDisk};
+use ringrift_wire::data::DataReport;
 use ringrift_wire::problem::Retry;
 use store::{Partial, Store};
 use tokio::io::{AsyncRead, AsyncReadExt as _};
 use tokio::sync::{Notify, OwnedMutexGuard, Semaphore, watch};
 use trees::Trees;
 use upload::StoreUploads;
+pub use versions::BlobVersion;
+use versions::Versions;
 
 /// Blocks that are read at once, and as many that are fetched. A check takes 4 MiB of memory.
 const BLOCKS_AT_ONCE_MAX: usize = 8;
@@ -62,7 +65,7 @@ const SYNCS_MAX: usize = 256;
 const REPORTS_MAX: usize = 16;
 /// An upload is ended if one block takes longer.
 const BLOCK_TIMEOUT: Duration = Duration::from_secs(300);
-/// Time between two reports of a blob that is still being copied: well within [`limits::BLOB_GRACE`].
+/// Time between two reports of a blob that is still being copied: well within [`ringrift_core::limits::BLOB_GRACE`].
 const REMINDER_PERIOD: Duration = Duration::from_secs(60);
 /// Requests for one copy, each of which waits for [`SYNC_WAIT`]: a day.
 const SYNC_ROUNDS_MAX: u32 = 8_640;
@@ -70,9 +73,6 @@ const SYNC_ROUNDS_MAX: u32 = 8_640;
 const SYNC_WAIT: Duration = Duration::from_secs(10);
 /// Work waits for a safe copy as long as that takes at 2 Mbit/s. On a slower link, it goes on without.
 const BYTES_PER_SECOND_MIN: u64 = 250_000;
-/// Time between two comparisons of the disk with the catalog, and the pause after one that failed.
-const COMPARE_PERIOD: Duration = Duration::from_secs(120);
-const COMPARE_RETRY_PAUSE: Duration = Duration::from_secs(2);
 /// Tries of a call that may succeed later, and the longest pause between two. Together they take about two minutes: the leader
 /// gives a holder up after one.
 const TRIES_MAX: u32 = 64;
@@ -158,6 +158,7 @@ struct DataState {
     uploads: StoreUploads,
     downloads: transfer::Downloads,
     feed_trees: Mutex<feeders::FeedTrees>,
+    versions: Mutex<Versions>,
 }
 
 /// One task at a time fetches or removes a blob.
@@ -236,6 +237,7 @@ impl Data {
             uploads: StoreUploads::new(),
             downloads: transfer::Downloads::default(),
             feed_trees: Mutex::default(),
+            versions: Mutex::new(Versions::new()),
         }))
     }
 
@@ -457,63 +459,6 @@ impl Data {
             tokio::join!(self.keep_comparing(), self.report_damage(), self.keep_room());
         })
     }
-
-    async fn keep_comparing(&self) {
-        let mut was_empty = false;
-        loop {
-            // It grows when this node returns from an absence, and tasks may be waiting for its blobs.
-            let mut generation = self.connections().gossip.generation();
-            generation.mark_unchanged();
-            let compared = self.compare(was_empty).await.inspect_err(
-                |error| tracing::debug!(%error, "cannot compare the blobs with the catalog"),
-            );
-            was_empty = matches!(compared, Ok(0));
-            let may_pass = matches!(compared, Err(DataError::Unavailable(_)));
-            let pause = if may_pass { COMPARE_RETRY_PAUSE } else { COMPARE_PERIOD };
-            tokio::select! {
-                () = tokio::time::sleep(pause) => {}
-                () = self.0.must_compare.notified() => tokio::time::sleep(COMPARE_RETRY_PAUSE).await,
-                Ok(()) = generation.changed() => tokio::time::sleep(COMPARE_RETRY_PAUSE).await,
-            }
-        }
-    }
-
-    /// Returns the number of blobs on the disk.
-    async fn compare(&self, was_empty: bool) -> Result<usize, DataError> {
-        let connections = self.connections();
-        let now = connections.clock.wall();
-        let here = self.on_disk(move |store| Ok(store.sweep(now))).await?;
-        if let Some(mut last_seen) = self.last_seen() {
-            last_seen.set_blobs(&here);
-        }
-        if here.is_empty() && was_empty {
-            return Ok(0);
-        }
-        let on_disk = OnDisk { blobs: here.iter().map(ToString::to_string).collect() };
-        let Compared { unknown, to_report } = connections
-            .own_client
-            .post(&format!("/nodes/{}/data/compare", connections.node_id), &on_disk)
-            .await?;
-        for id in parse_ids(&unknown) {
-            let _alone = self.0.locks.take(id).await;
-            self.on_disk(move |store| {
-                // The report of a new blob may still be on its way to the catalog.
-                if store.is_old(id, now) {
-                    store.remove(id);
-                }
-                Ok(())
-            })
-            .await?;
-        }
-        for blobs in parse_ids(&to_report).chunks(limits::BATCH_ITEMS_MAX) {
-            self.report(blobs.to_vec()).await?;
-        }
-        Ok(here.len())
-    }
-}
-
-fn parse_ids(digests: &[String]) -> Vec<BlobId> {
-    digests.iter().filter_map(|digest| digest.parse().ok()).collect()
 }
 
 fn patience_for(bytes: u64) -> Duration {

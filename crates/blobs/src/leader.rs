@@ -5,13 +5,16 @@ mod archiver;
 mod copies;
 mod packer;
 
+use std::collections::BTreeSet;
+
 pub use archiver::{Archiver, StoreSettings};
 pub use copies::lasting_nodes;
 use futures::future::BoxFuture;
 use ringrift_consensus::{Consensus, ProposeError};
 use ringrift_core::command::Command;
 use ringrift_core::data::DataChange;
-use ringrift_core::machine::Machine;
+use ringrift_core::id::NodeId;
+use ringrift_core::machine::{Frozen, Machine};
 
 use crate::data::Data;
 
@@ -30,6 +33,27 @@ pub fn run<'a>(
             packer::run(consensus, data),
         );
     })
+}
+
+/// All that a search for missing copies depends on. While it stays equal, the leader does not search again.
+#[derive(Debug, Clone, PartialEq, Eq)]
+struct SearchInputs {
+    /// That of the facts.
+    version: u64,
+    alive: BTreeSet<NodeId>,
+    lasting: BTreeSet<NodeId>,
+}
+
+impl SearchInputs {
+    fn new(version: u64, consensus: &Consensus, data: &Data) -> Self {
+        Self { version, alive: data.alive(), lasting: lasting_nodes(consensus) }
+    }
+}
+
+/// The facts, and their version.
+fn versioned_facts(consensus: &Consensus, data: &Data) -> (Frozen, u64) {
+    let (frozen, facts) = consensus.read(|machine| (machine.freeze(), machine.blob_facts()));
+    (frozen, data.version_of(facts).facts)
 }
 
 /// Commits changes of the catalog one by one. It leaves out those that the cluster's format does not have yet.

@@ -177,8 +177,16 @@ pub struct DataReport {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct OnDisk {
-    /// All blobs that the node has.
+    /// All blobs that the node has, or those in the range of the next two fields.
     pub blobs: Vec<String>,
+    /// The last digest before the range.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>)]
+    pub after: Option<BlobId>,
+    /// The last digest of the range.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>)]
+    pub through: Option<BlobId>,
 }
 
 /// The reply to it.
@@ -188,6 +196,9 @@ pub struct Compared {
     pub unknown: Vec<String>,
     /// Blobs whose records and the disk disagree about this node.
     pub to_report: Vec<String>,
+    /// While this number stays the same, so do the records of all blobs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub version: Option<u64>,
 }
 
 /// Reply of `POST /nodes/{node_id}/outputs`.

@@ -14,7 +14,7 @@ use ringrift_blobs::data::{DataError, Source};
 use ringrift_client::ClientError;
 use ringrift_core::command::{Command, FORMAT_11};
 use ringrift_core::data::{BlobId, Catalog, DataChange, Differences, DigestRange};
-use ringrift_core::id::{NodeId, RunId};
+use ringrift_core::id::{NodeId, QueueName, RunId};
 use ringrift_core::limits;
 use ringrift_core::machine::Machine;
 use ringrift_core::queue::pool;
@@ -218,24 +218,30 @@ pub(crate) async fn list(
     let after = after.as_deref().map(digest).transpose()?;
     let catalog = requests.view(|machine| Arc::clone(machine.catalog())).await?;
     let queue = own_queue();
-    let is_own = |id: &BlobId| queue.as_ref().is_none_or(|queue| catalog.is_upload_of(queue, id));
+    requests.compute(move || Json(page(&catalog, queue.as_ref(), after, all))).await
+}
+
+/// Its totals take a pass over the whole catalog.
+fn page(
+    catalog: &Catalog,
+    queue: Option<&QueueName>,
+    after: Option<BlobId>,
+    all: bool,
+) -> BlobPage {
+    let is_own = |id: &BlobId| queue.is_none_or(|queue| catalog.is_upload_of(queue, id));
     let ids = catalog.blobs().range(DigestRange { after, through: None }).map(|(id, _)| *id);
-    let mut wanted =
-        ids.filter(|id| is_own(id) && (all || catalog.name(id, queue.as_ref()).is_some()));
-    let blobs: Vec<_> = wanted
-        .by_ref()
-        .take(PAGE_MAX)
-        .filter_map(|id| blob_status(&catalog, id, queue.as_ref()))
-        .collect();
+    let mut wanted = ids.filter(|id| is_own(id) && (all || catalog.name(id, queue).is_some()));
+    let blobs: Vec<_> =
+        wanted.by_ref().take(PAGE_MAX).filter_map(|id| blob_status(catalog, id, queue)).collect();
     let next = wanted.next().and(blobs.last()).map(|last| last.digest.clone());
     let own = || catalog.blobs().iter().filter(|(id, _)| is_own(id));
-    Ok(Json(BlobPage {
+    BlobPage {
         blobs,
         next,
         count: own().count(),
         bytes: own().map(|(_, blob)| blob.bytes).fold(0, u64::saturating_add),
         lost: catalog.lost().iter().filter(|id| is_own(id)).count(),
-    }))
+    }
 }
 
 /// The record of one blob.
@@ -440,18 +446,23 @@ pub(crate) async fn report(
     responses((status = 200, body = Compared), (status = "default", body = Problem))
 )]
 pub(crate) async fn compare(
-    State(requests): State<Arc<Requests>>,
+    State(app): State<AppState>,
     Path(node_id): Path<String>,
-    JsonBody(OnDisk { blobs }): JsonBody<OnDisk>,
+    JsonBody(OnDisk { blobs, after, through }): JsonBody<OnDisk>,
 ) -> Answer<Compared> {
     let node = convert::id("node_id", &node_id)?;
-    let on_disk = blobs.iter().map(|text| digest(text)).collect::<Result<_, _>>()?;
-    let catalog = requests.view(|machine| Arc::clone(machine.catalog())).await?;
-    let Differences { unknown, unlisted, missing } =
-        catalog.compare(&node, &on_disk, DigestRange::default());
-    let unknown = unknown.iter().map(ToString::to_string).collect();
-    let to_report = unlisted.iter().chain(&missing).map(ToString::to_string).collect();
-    Ok(Json(Compared { unknown, to_report }))
+    let (catalog, facts) =
+        app.requests.view(|machine| (Arc::clone(machine.catalog()), machine.blob_facts())).await?;
+    let version = Some(app.port.data.version_of(facts).records);
+    let compare = move || {
+        let on_disk = blobs.iter().map(|text| digest(text)).collect::<Result<_, _>>()?;
+        let Differences { unknown, unlisted, missing } =
+            catalog.compare(&node, &on_disk, DigestRange { after, through });
+        let unknown = unknown.into_iter().map(String::from).collect();
+        let to_report = unlisted.into_iter().chain(missing).map(String::from).collect();
+        Ok(Json(Compared { unknown, to_report, version }))
+    };
+    app.requests.compute(compare).await?
 }
 
 /// For agents: a node that is short of room offers to drop its copies of blobs. The reply names those that it may delete.

@@ -81,8 +81,7 @@ impl Data {
 
     async fn make_pass(&self, voters: &BTreeSet<NodeId>, is_last: bool) -> Result<(), DataError> {
         self.0.is_leaving.store(true, Ordering::SeqCst);
-        let now = self.connections().clock.wall();
-        let on_disk = self.on_disk(move |store| Ok(store.sweep(now))).await?;
+        let on_disk = self.on_disk(|store| Ok(store.listing())).await?;
         let around = &self.surroundings(voters);
         self.handover().begin_pass(around, is_last, self.now());
         let Err(open) = self.may_leave(&on_disk, around) else { return Ok(()) };

@@ -1,5 +1,6 @@
 //! Keeps the [`LastSeen`] record of a temporary node up to date.
 
+use std::collections::BTreeSet;
 use std::sync::{MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -45,10 +46,11 @@ impl Data {
 
     async fn ask_for_copies(&self, blobs: Vec<BlobId>) -> Result<(), DataError> {
         let status = self.store_status().await?;
+        let mut lasting = BTreeSet::from_iter(status.lasting.iter().flat_map(|name| name.parse()));
+        // A new leader may not know yet that this node is temporary.
+        lasting.remove(self.node_id());
         if let Some(mut last_seen) = self.last_seen() {
-            last_seen.lasting = status.lasting.iter().flat_map(|name| name.parse()).collect();
-            // A new leader may not know yet that this node is temporary.
-            last_seen.lasting.remove(self.node_id());
+            last_seen.set_lasting(lasting);
         }
         for id in blobs {
             let reply = self.ask_about(id).await?;

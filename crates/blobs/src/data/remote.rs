@@ -11,15 +11,17 @@ use futures::future::BoxFuture;
 use ringrift_client::Client;
 use ringrift_core::data::BlobId;
 use ringrift_core::id::NodeId;
+use ringrift_core::limits;
 use ringrift_snapshot::{Part, Selection, Summary};
 use ringrift_system::clock::Clock;
 use ringrift_wire::data::{BlobStatus, Compared, OnDisk, Stored};
 use ringrift_worker::{Input, InputError, TaskData};
 
 use super::blocks::{BLOCK_BYTES, NewBlocks};
+use super::compare::COMPARE_PERIOD;
 use super::store::{Condition, PageCache, Store};
 use super::trees::{self, Trees};
-use super::{BlobLocks, COMPARE_PERIOD, DataError, insist};
+use super::{BlobLocks, DataError, insist};
 
 #[derive(Debug)]
 pub struct RemoteData {
@@ -86,27 +88,25 @@ impl RemoteData {
         Box::pin(async move {
             loop {
                 tokio::time::sleep(COMPARE_PERIOD).await;
-                let on_disk = OnDisk {
-                    blobs: self.store.sweep(clock.wall()).iter().map(ToString::to_string).collect(),
-                };
-                if on_disk.blobs.is_empty() {
-                    continue;
-                }
-                match self
-                    .client
-                    .post::<_, Compared>(&format!("/nodes/{}/data/compare", self.node), &on_disk)
-                    .await
-                {
-                    Ok(Compared { unknown, .. }) => unknown
-                        .iter()
-                        .flat_map(|id| id.parse())
-                        .for_each(|id| self.store.remove(id)),
-                    Err(error) => {
-                        tracing::debug!(%error, "cannot compare the blobs with the catalog")
+                self.store.remove_stale_partials(clock.wall());
+                let here = Vec::from_iter(self.store.listing().into_iter().map(String::from));
+                for blobs in here.chunks(limits::BLOBS_COMPARED_MAX) {
+                    if let Err(error) = self.remove_unknown(blobs.to_vec()).await {
+                        tracing::debug!(%error, "cannot compare the blobs with the catalog");
                     }
                 }
             }
         })
+    }
+
+    async fn remove_unknown(&self, blobs: Vec<String>) -> Result<(), DataError> {
+        let route = format!("/nodes/{}/data/compare", self.node);
+        let on_disk = OnDisk { blobs, after: None, through: None };
+        let reply: Compared = self.client.post(&route, &on_disk).await?;
+        for id in reply.unknown.iter().flat_map(|digest| digest.parse()) {
+            self.store.remove(id);
+        }
+        Ok(())
     }
 }
 

@@ -22,6 +22,7 @@ use std::sync::Arc;
 use ringrift_core::data::BlobId;
 use ringrift_core::limits;
 use ringrift_core::time::{Moment, Span};
+use ringrift_snapshot::Stamp;
 use ringrift_system::data_dir::{sync_directory, write_durably};
 use ringrift_system::disk;
 use rustix::fs::{Advice, fadvise};
@@ -33,6 +34,8 @@ use super::blocks::{BLOCK_BYTES, BLOCK_LENGTH, Blocks, NewBlocks};
 
 /// A write leaves this much free, for the log of the agent.
 const SPARE_BYTES: u64 = 256 << 20;
+/// Files of a directory that are read. A node has those of the catalog, and forgotten ones until it compares.
+const FILES_MAX: usize = 2 * limits::BLOBS_MAX;
 /// A partial file that has not grown for this time is removed.
 const PARTIAL_KEPT: Span = Span::seconds(3_600);
 
@@ -213,26 +216,30 @@ impl Store {
         is_older(&self.path(id), limits::BLOB_GRACE, now)
     }
 
-    /// The blobs that are here. Also removes partial files that no longer grow.
-    pub(super) fn sweep(&self, now: Moment) -> BTreeSet<BlobId> {
-        let entries = |folder| {
-            fs::read_dir(self.0.join(folder))
-                .into_iter()
-                .flatten()
-                .flatten()
-                .take(limits::BLOBS_MAX)
-        };
-        for stale in entries("partial")
-            .map(|entry| entry.path())
-            .filter(|path| is_older(path, PARTIAL_KEPT, now))
-        {
+    fn entries(&self, folder: &str) -> impl Iterator<Item = fs::DirEntry> {
+        fs::read_dir(self.0.join(folder)).into_iter().flatten().flatten().take(FILES_MAX)
+    }
+
+    /// Removes partial files that no longer grow.
+    pub(super) fn remove_stale_partials(&self, now: Moment) {
+        let paths = self.entries("partial").map(|entry| entry.path());
+        for stale in paths.filter(|path| is_older(path, PARTIAL_KEPT, now)) {
             let _gone = fs::remove_file(&stale).or_else(|_| fs::remove_dir_all(&stale));
         }
-        let here: BTreeSet<BlobId> = entries("blobs")
-            .filter_map(|entry| BlobId::of_digits(entry.file_name().to_str()?))
-            .collect();
+    }
+
+    /// The blobs that are here.
+    pub(super) fn listing(&self) -> BTreeSet<BlobId> {
+        let entries = self.entries("blobs");
+        let here =
+            entries.filter_map(|entry| BlobId::of_digits(entry.file_name().to_str()?)).collect();
         self.forget_other_uses(&here);
         here
+    }
+
+    /// It changes whenever [`Self::listing`] does.
+    pub(super) fn listing_stamp(&self, now: Moment) -> Option<Stamp> {
+        Stamp::of_file(&fs::metadata(self.0.join("blobs")).ok()?, now)
     }
 }
 
@@ -335,13 +342,13 @@ mod tests {
         let first = store.partial("x".to_owned()).unwrap();
         first.write(1, &content[1]).and_then(|()| first.write(2, &[9; 20])).unwrap();
         let second = store.partial("x".to_owned()).unwrap();
-        assert_eq!((second.missing(&blocks), store.sweep(Moment(0))), (vec![0, 2], [].into()));
+        assert_eq!((second.missing(&blocks), store.listing()), (vec![0, 2], [].into()));
         second.write(0, &content[0]).and_then(|()| second.write(2, &content[2])).unwrap();
         store.keep(&second, &blocks).unwrap();
         assert!(fs::read(store.path(blocks.id())).unwrap() == content.concat());
         fs::write(store.file("blocks", blocks.id()), "damaged").unwrap();
         assert_eq!(
-            (store.blocks(blocks.id()).unwrap(), store.sweep(Moment(0))),
+            (store.blocks(blocks.id()).unwrap(), store.listing()),
             (blocks.clone(), [blocks.id()].into())
         );
         assert_eq!(store.check_room(u64::MAX, 100).unwrap_err().kind(), io::ErrorKind::StorageFull);

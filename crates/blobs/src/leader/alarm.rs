@@ -4,28 +4,20 @@ use ringrift_cluster::blobs::risk::{self, RiskWatch};
 use ringrift_consensus::duty::leads;
 use ringrift_consensus::{Consensus, aside};
 use ringrift_core::data::{Alarm, DataChange};
-use ringrift_core::machine::Machine;
 
 use super::archiver::Archiver;
-use super::copies::lasting_nodes;
 use crate::data::Data;
-use crate::leader::change_data;
+use crate::leader::{SearchInputs, change_data, versioned_facts};
 
 /// Returns when consensus has stopped.
 pub(super) async fn watch(consensus: &Consensus, data: &Data, archiver: &Archiver) {
     while leads(consensus).await {
-        let mut watch = RiskWatch::default();
+        let mut surveys = Surveys::default();
         while consensus.leadership().borrow().is_leader {
-            let facts = consensus.read(Machine::freeze);
-            let alive = data.alive();
-            let lasting = lasting_nodes(consensus);
-            let recorded = facts.catalog().alarm();
-            let is_alone = alive.len() <= 1;
-            let is_backup_overdue = archiver.is_overdue(facts.catalog());
-            let risks = aside(move || risk::survey(&facts, &alive, &lasting)).await.ok();
-            if let Some(risks) = risks
-                && let Some(of_blobs) = watch.look(risks, is_alone)
-            {
+            if let Some(of_blobs) = surveys.look(consensus, data).await {
+                let (recorded, is_backup_overdue) = consensus.read(|machine| {
+                    (machine.catalog().alarm(), archiver.is_overdue(machine.catalog()))
+                });
                 let alarm = Alarm { is_backup_overdue, ..of_blobs };
                 if alarm != recorded
                     && let Err(error) =
@@ -36,5 +28,27 @@ pub(super) async fn watch(consensus: &Consensus, data: &Data, archiver: &Archive
             }
             tokio::time::sleep(risk::LOOK_PERIOD).await;
         }
+    }
+}
+
+#[derive(Default)]
+struct Surveys {
+    watch: RiskWatch,
+    /// The watch judges by two surveys, so only a third one with the same inputs is needless.
+    last_inputs: [Option<SearchInputs>; 2],
+    alarm: Option<Alarm>,
+}
+
+impl Surveys {
+    async fn look(&mut self, consensus: &Consensus, data: &Data) -> Option<Alarm> {
+        let (facts, version) = versioned_facts(consensus, data);
+        let inputs = SearchInputs::new(version, consensus, data);
+        if self.last_inputs.iter().any(|last| last.as_ref() != Some(&inputs)) {
+            let SearchInputs { alive, lasting, version: _ } = inputs.clone();
+            let risks = aside(move || risk::survey(&facts, &alive, &lasting)).await.ok()?;
+            self.alarm = self.watch.look(risks, inputs.alive.len() <= 1);
+            self.last_inputs = [self.last_inputs[1].take(), Some(inputs)];
+        }
+        self.alarm
     }
 }

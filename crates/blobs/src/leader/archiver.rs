@@ -71,6 +71,8 @@ struct Schedule {
     backup: Duration,
     probe: Duration,
     search: Duration,
+    /// The version of the facts whose uploads are done.
+    uploaded: Option<u64>,
 }
 
 impl Archiver {
@@ -253,6 +255,7 @@ impl Archiver {
                 backup: now.saturating_add(period.saturating_sub(age)),
                 probe: now + PROBE_PERIOD,
                 search: now,
+                uploaded: None,
             }
         });
         let requested = Moment(self.requested_ms.load(Ordering::Relaxed));
@@ -301,10 +304,11 @@ impl Archiver {
         if begun < due.search {
             return Ok(());
         }
-        let round = archive.next_round().await?;
+        let (round, version) = archive.next_round(due.uploaded).await?;
         let searched = self.clock.monotonic();
         // After a failure the search stays due, since a step without work would end the problem.
         archive.upload(&round).await?;
+        due.uploaded = version;
         due.search = searched + (searched - begun) * SEARCH_PAUSE_FACTOR;
         Ok(())
     }

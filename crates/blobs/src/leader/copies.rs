@@ -13,10 +13,11 @@ use ringrift_consensus::{Consensus, aside};
 use ringrift_core::data::DataChange;
 use ringrift_core::event::Duty;
 use ringrift_core::id::NodeId;
-use ringrift_core::machine::{Frozen, Machine};
+use ringrift_core::machine::Machine;
+use ringrift_core::time::Moment;
 
 use crate::data::Data;
-use crate::leader::change_data;
+use crate::leader::{SearchInputs, change_data, versioned_facts};
 
 /// Time between two searches for blobs with too few copies.
 const COPY_PERIOD: Duration = Duration::from_secs(5);
@@ -32,36 +33,42 @@ pub fn lasting_nodes(consensus: &Consensus) -> BTreeSet<NodeId> {
     voters.filter(|node| consensus.tenure(node) == Tenure::Lasting).collect()
 }
 
-/// `None` in a cluster without blobs.
-fn facts_with_blobs(machine: &Machine) -> Option<Frozen> {
-    if machine.catalog().blobs().is_empty() {
-        return None;
-    }
-    Some(machine.freeze())
-}
-
 /// Has blobs copied that lack a second or a safe copy. Returns when consensus has stopped.
 pub(super) async fn copy(consensus: &Consensus, data: &Data) {
     while leads(consensus).await {
         let mut copying = Copying::default();
+        let mut settled = None;
         let mut health = DutyHealth::new(Duty::Copier);
         while consensus.leadership().borrow().is_leader {
-            let error = copy_once(consensus, data, &mut copying).await;
+            let error = copy_once(consensus, data, &mut copying, &mut settled).await;
             health.update(consensus, data.node_id(), error.as_deref()).await;
             tokio::time::sleep(COPY_PERIOD).await;
         }
+        data.forget_facts();
     }
 }
 
-/// Returns the first error.
-async fn copy_once(consensus: &Consensus, data: &Data, copying: &mut Copying) -> Option<String> {
-    let facts = consensus.read(facts_with_blobs)?;
-    let lasting = &lasting_nodes(consensus);
+/// Returns the first error. `settled` has the inputs of the last search that found nothing to copy.
+async fn copy_once(
+    consensus: &Consensus,
+    data: &Data,
+    copying: &mut Copying,
+    settled: &mut Option<SearchInputs>,
+) -> Option<String> {
+    let (facts, version) = versioned_facts(consensus, data);
+    if facts.catalog().blobs().is_empty() {
+        return None;
+    }
+    let inputs = SearchInputs::new(version, consensus, data);
+    let lasting = &inputs.lasting;
     if facts.catalog().lasting() != lasting {
         let _next_pass =
             change_data(consensus, vec![DataChange::SetLasting { nodes: lasting.clone() }]).await;
     }
-    let alive = data.alive();
+    if settled.as_ref() == Some(&inputs) {
+        return None;
+    }
+    let alive = inputs.alive.clone();
     let safe = lasting.clone();
     let now = consensus.next_moment();
     let mut moved = std::mem::take(copying);
@@ -75,6 +82,9 @@ async fn copy_once(consensus: &Consensus, data: &Data, copying: &mut Copying) ->
     *copying = updated;
     if let Some(incident) = incident {
         record_incident(consensus, data.node_id(), incident).await;
+    }
+    if short.is_empty() {
+        *settled = Some(inputs.clone());
     }
     let one = |blob: Shortfall| async move {
         let nodes = data.nodes_that_reach(&blob.holders);
@@ -98,6 +108,8 @@ async fn copy_once(consensus: &Consensus, data: &Data, copying: &mut Copying) ->
 
 /// Cleans the catalog up. Returns when consensus has stopped.
 pub(super) async fn forget(consensus: &Consensus, data: &Data) {
+    // The version of the facts at the last search, and the time at which the next one is due even so.
+    let mut searched: Option<(u64, Moment)> = None;
     while leads(consensus).await {
         let was_alive = data.alive();
         tokio::time::sleep(absence::LOOK_PERIOD).await;
@@ -106,14 +118,24 @@ pub(super) async fn forget(consensus: &Consensus, data: &Data) {
         if !consensus.leadership().borrow().is_leader {
             continue;
         }
-        let Some(facts) = consensus.read(facts_with_blobs) else { continue };
+        let (facts, version) = versioned_facts(consensus, data);
+        if facts.catalog().blobs().is_empty() {
+            continue;
+        }
         let format = consensus.read(Machine::format);
         let now = consensus.next_moment();
-        let changes = aside(move || {
-            [absence::give_up(facts.catalog(), &seen, format), facts.clean_up(now).changes].concat()
+        let is_due = searched.is_none_or(|(known, next)| known != version || now >= next);
+        let search = aside(move || {
+            (absence::give_up(facts.catalog(), &seen, format), is_due.then(|| facts.clean_up(now)))
         });
-        if let Err(error) = change_data(consensus, changes.await.unwrap_or_default()).await {
+        let Ok((mut changes, clean_up)) = search.await else { continue };
+        if let Some(clean_up) = clean_up {
+            changes.extend(clean_up.changes);
+            searched = Some((version, clean_up.next));
+        }
+        if let Err(error) = change_data(consensus, changes).await {
             tracing::debug!(%error, "cannot clean the catalog up");
+            searched = None;
         }
     }
 }

@@ -266,7 +266,7 @@ mod tests {
     /// A and B are lasting, and `$` is the store.
     fn seen_on(places: &str) -> LastSeen {
         let mut seen = LastSeen::default();
-        seen.lasting = nodes("AB");
+        seen.set_lasting(nodes("AB"));
         let reply = OnRecord::Copies {
             is_stored: places.contains('$'),
             holders: nodes(&places.replace('$', "")),

@@ -1,6 +1,7 @@
 //! A temporary node's record of the other copies of its blobs. It goes by this record when its whole cluster is gone.
 
 use alloc::collections::{BTreeMap, BTreeSet};
+use core::mem;
 use core::time::Duration;
 
 use ringrift_core::data::{self, BlobId};
@@ -15,8 +16,9 @@ const PAUSE_MAX: Duration = Duration::from_secs(600);
 #[derive(Debug, Default)]
 pub struct LastSeen {
     blobs: BTreeMap<BlobId, Question>,
-    /// The lasting nodes.
-    pub lasting: BTreeSet<NodeId>,
+    lasting: BTreeSet<NodeId>,
+    /// The blobs that are not known to be safe or forgotten, by the time of the next question.
+    open: BTreeSet<(Duration, BlobId)>,
 }
 
 /// The leader's reply about one blob.
@@ -43,30 +45,55 @@ struct Question {
 }
 
 impl LastSeen {
+    /// Names the nodes on which a copy is safe.
+    pub fn set_lasting(&mut self, lasting: BTreeSet<NodeId>) {
+        if self.lasting != lasting {
+            self.lasting = lasting;
+            self.open.clear();
+            for (id, question) in mem::take(&mut self.blobs) {
+                self.put(id, question);
+            }
+        }
+    }
+
     /// Starts afresh with blobs that have just arrived, or that another node has handed over.
     pub fn reset(&mut self, blobs: &[BlobId]) {
-        self.blobs.extend(blobs.iter().map(|id| (*id, Question::default())));
+        for id in blobs {
+            self.put(*id, Question::default());
+        }
     }
 
     /// Follows a listing of the disk. Blobs without a reply stay, since they may be newer than the listing.
     pub fn set_blobs(&mut self, on_disk: &BTreeSet<BlobId>) {
         self.blobs.retain(|id, question| on_disk.contains(id) || question.reply.is_none());
+        self.open.retain(|(_, id)| self.blobs.contains_key(id));
         for id in on_disk {
-            self.blobs.entry(*id).or_default();
+            if !self.blobs.contains_key(id) {
+                self.put(*id, Question::default());
+            }
         }
     }
 
     /// The blobs to ask the leader about.
     pub fn due(&self, now: Duration) -> impl Iterator<Item = BlobId> {
-        let due = self.blobs.iter().filter(move |(_, question)| question.ask_at <= now);
-        due.map(|(id, _)| *id).filter(|id| !self.was_safe(id) && !self.was_forgotten(id))
+        self.open.iter().take_while(move |(ask_at, _)| *ask_at <= now).map(|(_, id)| *id)
     }
 
     /// Records a reply.
     pub fn learn(&mut self, id: BlobId, reply: OnRecord, now: Duration) {
-        let question = self.blobs.entry(id).or_default();
-        let pause = (question.pause * BACKOFF).clamp(PAUSE_FIRST, PAUSE_MAX);
-        *question = Question { reply: Some(reply), ask_at: now + pause, pause };
+        let last_pause = self.blobs.get(&id).map_or(Duration::ZERO, |question| question.pause);
+        let pause = (last_pause * BACKOFF).clamp(PAUSE_FIRST, PAUSE_MAX);
+        self.put(id, Question { reply: Some(reply), ask_at: now + pause, pause });
+    }
+
+    fn put(&mut self, id: BlobId, question: Question) {
+        let ask_at = question.ask_at;
+        if let Some(replaced) = self.blobs.insert(id, question) {
+            self.open.remove(&(replaced.ask_at, id));
+        }
+        if !self.was_safe(&id) && !self.was_forgotten(&id) {
+            self.open.insert((ask_at, id));
+        }
     }
 
     /// Whether the blob was in the store or on a lasting node.
@@ -111,7 +138,7 @@ mod tests {
         assert_eq!(seen.due(at(1)).count(), 0);
         assert_eq!(seen.due(at(2)).count(), 1);
         for (lasting, was_safe) in [("head", true), ("successor", false)] {
-            seen.lasting = only(lasting);
+            seen.set_lasting(only(lasting));
             assert_eq!(seen.was_safe(&id), was_safe);
         }
         seen.learn(id, OnRecord::Copies { is_stored: true, holders: BTreeSet::new() }, at(2));

@@ -25,7 +25,7 @@ pub struct BlobFacts {
     users: BlobUsers,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 struct BlobUsers {
     runs: BTreeMap<RunId, Arc<Run>>,
     trainings: BTreeMap<RunId, Arc<Training>>,
@@ -54,6 +54,10 @@ impl Machine {
     #[must_use]
     pub fn blob_facts(&self) -> BlobFacts {
         let facts = &self.facts;
+        let catalog = Arc::clone(&facts.catalog);
+        if catalog.blobs().is_empty() {
+            return BlobFacts { catalog, users: BlobUsers::default() };
+        }
         let users = BlobUsers {
             runs: facts.runs.clone(),
             trainings: facts.trainings.clone(),
@@ -62,7 +66,7 @@ impl Machine {
             history: facts.history.clone(),
             provenance: facts.provenance.clone(),
         };
-        BlobFacts { catalog: Arc::clone(&facts.catalog), users }
+        BlobFacts { catalog, users }
     }
 }
 

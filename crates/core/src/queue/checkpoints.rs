@@ -141,7 +141,7 @@ impl Checkpoints {
         // All of those may vanish together with their machines.
         let newest_safe = newest_first.iter().find(|tree| is_tree_safe(catalog, **tree));
         let newest_stored = newest_first.iter().find(|tree| is_tree_stored(catalog, **tree));
-        let newest_uploading = newest_first.iter().find(|tree| catalog.pinned().contains(*tree));
+        let newest_uploading = newest_first.iter().find(|tree| catalog.pinned().contains(tree));
         wanted.extend(newest_safe);
         wanted.extend(newest_stored);
         wanted.extend(newest_uploading);

@@ -39,7 +39,7 @@ impl Fleet {
         let lasting = self.hosts_where(|host| host.is_lasting);
         let listing = self.hosts[name].listing();
         let last_seen = &mut self.host(name).last_seen;
-        last_seen.lasting = lasting;
+        last_seen.set_lasting(lasting);
         last_seen.set_blobs(&listing);
         for id in Vec::from_iter(last_seen.due(now)) {
             let reply = self.record_of(id);

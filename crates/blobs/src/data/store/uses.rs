@@ -103,7 +103,7 @@ impl Store {
     pub(in crate::data) fn idle_blobs(&self) -> Vec<(BlobId, u64)> {
         let now = self.2.clock.wall();
         let mut idle = Vec::new();
-        for id in self.sweep(now) {
+        for id in self.listing() {
             let Some(written) = written_at(&self.path(id)) else { continue };
             let Some(since) = self.uses().idle_since(id, written, now) else { continue };
             idle.push((since, id, self.bytes(id).unwrap_or(0)));

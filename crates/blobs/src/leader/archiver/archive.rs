@@ -20,7 +20,7 @@ use self::ancestors::Uncopied;
 use super::problems::{Concern, Problems};
 use crate::backup;
 use crate::data::{Data, DataError};
-use crate::leader::change_data;
+use crate::leader::{change_data, versioned_facts};
 
 /// Blobs in transit at once. A large one takes about 30 MiB of memory.
 const UPLOADS_MAX: usize = 8;
@@ -112,11 +112,16 @@ impl Archive<'_> {
         Ok(stored)
     }
 
-    pub(super) async fn next_round(&self) -> Result<Round> {
-        match self.consensus.read(|it| (it.catalog().unstored() > 0).then(|| it.freeze())) {
-            Some(facts) => Ok(aside(move || Round::of(&facts)).await?),
-            None => Ok(Round::default()),
+    /// The next round, and the version of the facts that it is for. It is empty if that version is `done`.
+    pub(super) async fn next_round(&self, done: Option<u64>) -> Result<(Round, Option<u64>)> {
+        if self.consensus.read(|machine| machine.catalog().unstored()) == 0 {
+            return Ok((Round::default(), None));
         }
+        let (facts, version) = versioned_facts(self.consensus, self.data);
+        if done == Some(version) {
+            return Ok((Round::default(), done));
+        }
+        Ok((aside(move || Round::of(&facts)).await?, Some(version)))
     }
 
     /// A blob whose holders are away does not hold up the others.
