@@ -4,6 +4,7 @@ pub mod absence;
 pub mod archiving;
 pub mod handover;
 pub mod last_seen;
+pub mod listing;
 pub mod placement;
 pub mod release;
 pub mod risk;

@@ -1,15 +1,17 @@
 //! The backups in a store: writing, expiring and choosing them.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 use std::{fmt, io};
 
 use futures::StreamExt as _;
 use object_store::ObjectStoreExt as _;
 use object_store::path::Path;
-use ringrift_spec::data::BlobId;
+use ringrift_spec::data::{BlobId, DigestRange};
 use ringrift_spec::time::Moment;
 use serde::{Deserialize, Serialize};
+use tokio::task::spawn_blocking;
 
 use super::lineage::{self, History};
 use super::{Bucket, Content, KnownManifests, page};
@@ -80,7 +82,7 @@ impl Bucket {
 
     async fn names(&self, cluster: &str, extension: &str) -> io::Result<Vec<BackupName>> {
         let files = self.list(cluster, BACKUPS).await?;
-        Ok(files.keys().filter_map(|file| BackupName::of_file(cluster, file, extension)).collect())
+        Ok(files.iter().filter_map(|file| BackupName::of_file(cluster, file, extension)).collect())
     }
 
     /// The complete backups of a cluster, the oldest first.
@@ -94,8 +96,8 @@ impl Bucket {
         cluster: &str,
     ) -> io::Result<(Vec<BackupName>, Option<Moment>)> {
         let files = self.list(cluster, BACKUPS).await?;
-        let backups = files.keys().filter_map(|file| BackupName::of_file(cluster, file, MANIFEST));
-        let mark = files.keys().find_map(|file| BackupName::of_file(cluster, file, MARK));
+        let backups = files.iter().filter_map(|file| BackupName::of_file(cluster, file, MANIFEST));
+        let mark = files.iter().find_map(|file| BackupName::of_file(cluster, file, MARK));
         Ok((backups.collect(), mark.map(|name| name.created)))
     }
 
@@ -120,9 +122,10 @@ impl Bucket {
         &self,
         name: &BackupName,
         state: Content,
-        manifest: &Manifest,
+        manifest: Arc<Manifest>,
     ) -> io::Result<()> {
-        let manifest = futures::stream::iter([Ok(serde_json::to_vec(manifest)?.into())]).boxed();
+        let text = spawn_blocking(move || serde_json::to_vec(&manifest)).await??;
+        let manifest = futures::stream::iter([Ok(text.into())]).boxed();
         // The smallest parts are enough for the largest snapshot.
         self.put(&name.cluster, self.backup_path(name, STATE), 0, state).await?;
         self.put(&name.cluster, self.backup_path(name, MANIFEST), 0, manifest).await
@@ -140,14 +143,13 @@ impl Bucket {
 
     async fn manifest(&self, name: &BackupName) -> io::Result<Manifest> {
         let content = self.get(&self.backup_path(name, MANIFEST)).await?;
-        serde_json::from_slice(&object_store::collect_bytes(content, None).await?).map_err(
-            |error| {
-                io::Error::new(
-                    io::ErrorKind::InvalidData,
-                    format!("the manifest of {name} is damaged: {error}"),
-                )
-            },
-        )
+        let text = object_store::collect_bytes(content, None).await?;
+        spawn_blocking(move || serde_json::from_slice(&text)).await?.map_err(|error| {
+            io::Error::new(
+                io::ErrorKind::InvalidData,
+                format!("the manifest of {name} is damaged: {error}"),
+            )
+        })
     }
 
     /// `names` are backups of one cluster, the oldest first.
@@ -268,7 +270,8 @@ impl Bucket {
                 ));
             }
         }
-        let stored = self.blobs(&name.cluster).await?.into_keys().collect();
+        let all = self.blobs(&name.cluster, DigestRange::default(), usize::MAX).await?;
+        let stored = all.objects.into_keys().collect();
         let missing = manifest.blobs.difference(&stored).count();
         if missing > 0 && !is_named(&name) {
             return refuse(format!(
@@ -300,7 +303,7 @@ mod tests {
             .put_backup(
                 &name,
                 content(),
-                &Manifest { ancestors, forked: None, rival: None, blobs: [blob].into() },
+                Arc::new(Manifest { ancestors, forked: None, rival: None, blobs: [blob].into() }),
             )
             .await
             .unwrap();
@@ -322,7 +325,7 @@ mod tests {
         let broken = content().chain(futures::stream::iter([Err(io::Error::other("gone"))]));
         let third = BackupName { created: Moment(3), ..first };
         let manifest = bucket.manifest(&second).await.unwrap();
-        bucket.put_backup(&third, broken.boxed(), &manifest).await.unwrap_err();
+        bucket.put_backup(&third, broken.boxed(), Arc::new(manifest)).await.unwrap_err();
         assert_eq!(bucket.all_backups().await.unwrap(), [second]);
     }
 
@@ -344,7 +347,7 @@ mod tests {
         assert!(refusal(None).await.contains("several clusters"));
         let manifest =
             Manifest { forked: Some(Moment(9)), ..bucket.manifest(&newest).await.unwrap() };
-        bucket.put_backup(&newest, content(), &manifest).await.unwrap();
+        bucket.put_backup(&newest, content(), Arc::new(manifest)).await.unwrap();
         assert_eq!(bucket.choose(None).await.unwrap().name, newest);
         bucket.delete_blobs("new", &[B]).await.unwrap();
         assert!(refusal(Some("new")).await.contains("were deleted"));

@@ -12,11 +12,12 @@ mod backups;
 mod check;
 mod connect;
 pub mod lineage;
+mod listing;
 mod manifests;
 mod transport;
 mod upload;
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -28,6 +29,7 @@ use bytes::Bytes;
 pub use check::{Access, AccessError};
 use futures::stream::BoxStream;
 use futures::{StreamExt as _, TryStreamExt as _};
+pub use listing::BlobSlice;
 pub use manifests::KnownManifests;
 use object_store::buffered::BufWriter;
 use object_store::client::HttpError;
@@ -88,12 +90,6 @@ impl Bucket {
     pub async fn clusters(&self) -> io::Result<Vec<String>> {
         let found = page(self.objects.list_with_delimiter(Some(&self.prefix))).await?;
         Ok(found.common_prefixes.iter().filter_map(Path::filename).map(str::to_owned).collect())
-    }
-
-    /// The blobs of a cluster, with their lengths.
-    pub async fn blobs(&self, cluster: &str) -> io::Result<BTreeMap<BlobId, u64>> {
-        let all = self.list(cluster, BLOBS).await?.into_iter();
-        Ok(all.filter_map(|(name, bytes)| Some((BlobId::of_digits(&name)?, bytes))).collect())
     }
 
     /// Whether a cluster has a blob of this length; false also if the store does not reply.
@@ -165,11 +161,11 @@ impl Bucket {
         self.path(cluster, BLOBS).join(id.digits())
     }
 
-    async fn list(&self, cluster: &str, kind: &str) -> io::Result<BTreeMap<String, u64>> {
+    async fn list(&self, cluster: &str, kind: &str) -> io::Result<BTreeSet<String>> {
         let mut listing = self.objects.list(Some(&self.path(cluster, kind)));
-        let mut found = BTreeMap::new();
+        let mut found = BTreeSet::new();
         while let Some(object) = page(listing.try_next()).await? {
-            found.extend(object.location.filename().map(|name| (name.to_owned(), object.size)));
+            found.extend(object.location.filename().map(str::to_owned));
         }
         Ok(found)
     }

@@ -16,6 +16,7 @@ mod store;
 use std::collections::{BTreeMap, BTreeSet};
 
 use ringrift_cluster::blobs::absence;
+use ringrift_cluster::blobs::listing::SLICE_OBJECTS;
 use ringrift_cluster::blobs::placement::{self, StoreUse};
 use ringrift_core::command::{Batch, Command, FORMAT, FORMAT_10, Reply};
 use ringrift_core::data::DataChange;
@@ -151,6 +152,8 @@ impl Fleet {
             self.add_host(number >= WORKERS)?;
         }
         self.store.link = [Link::NoStore, Link::Fast, Link::Slow][self.chance.below(3)];
+        // The store grows to about a thousand objects.
+        self.store.slice_objects = [200, SLICE_OBJECTS][self.chance.below(2)];
         let run = "train".parse::<RunId>().map_err(|it| it.to_string())?;
         let mut spec = fixtures::job();
         if let RunSpec::Job(job) = &mut spec {

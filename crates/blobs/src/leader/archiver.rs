@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use futures::future::BoxFuture;
+use ringrift_cluster::blobs::listing::{self, Listing};
 use ringrift_cluster::blobs::risk;
 use ringrift_consensus::duty::{DutyHealth, clipped, leads};
 use ringrift_consensus::{BackupError, Consensus};
@@ -70,6 +71,8 @@ pub struct Archiver {
 struct Schedule {
     backup: Duration,
     probe: Duration,
+    /// Of the next slice, unless a backup lists it sooner.
+    check: Duration,
     search: Duration,
     /// The version of the facts whose uploads are done.
     uploaded: Option<u64>,
@@ -245,19 +248,21 @@ impl Archiver {
             }
         }
         let last = self.last_backup.borrow().as_ref().map(|it| it.created);
-        if schedule.is_none() {
-            archive.reconcile(memory).await?;
-        }
-        let due = schedule.get_or_insert_with(|| {
+        let due = if let Some(due) = schedule {
+            due
+        } else {
+            // Nodes may have uploaded anywhere while there was no leader, and the store may be another one.
+            archive.reconcile(Listing::whole(), memory).await?;
             let age =
                 last.map_or(period, |at| Duration::from_millis(self.clock.wall().since(at).0));
-            Schedule {
+            schedule.insert(Schedule {
                 backup: now.saturating_add(period.saturating_sub(age)),
                 probe: now + PROBE_PERIOD,
                 search: now,
                 uploaded: None,
-            }
-        });
+                check: now + listing::PAUSE_MIN,
+            })
+        };
         let requested = Moment(self.requested_ms.load(Ordering::Relaxed));
         if now >= due.backup || last.is_none_or(|at| at < requested) {
             // Names keep their order when a clock is behind.
@@ -274,7 +279,7 @@ impl Archiver {
                     memory.forked.unwrap_or(created)
                 }
             };
-            let (name, stored) = match archive.back_up(created, forked, memory).await {
+            let (name, listing) = match archive.back_up(created, forked, memory).await {
                 // A backup for a file has the turn while it is downloaded. That is no problem, and it ends none.
                 Err(error)
                     if matches!(error.downcast_ref::<BackupError>(), Some(BackupError::Busy)) =>
@@ -291,12 +296,27 @@ impl Archiver {
             self.check_rights(&archive).await;
             self.last_backup.send_replace(Some(name));
             due.backup = now.saturating_add(period);
-            let cleaned = archive.clean_up(stored, self.settings.backups_kept, memory).await;
-            self.problems.note(Concern::Deletion, cleaned.context("cannot delete expired objects"));
+            self.clean_up(&archive, listing, due, memory).await;
         } else {
+            if now >= due.check {
+                let listing = archive.check_slice(memory).await?;
+                self.clean_up(&archive, listing, due, memory).await;
+            }
             self.upload_if_due(&archive, due).await?;
         }
         Ok(())
+    }
+
+    async fn clean_up(
+        &self,
+        archive: &Archive<'_>,
+        listing: Listing,
+        due: &mut Schedule,
+        memory: &mut Memory,
+    ) {
+        due.check = self.clock.monotonic() + listing.pause();
+        let cleaned = archive.clean_up(listing, self.settings.backups_kept, memory).await;
+        self.problems.note(Concern::Deletion, cleaned.context("cannot delete expired objects"));
     }
 
     async fn upload_if_due(&self, archive: &Archive<'_>, due: &mut Schedule) -> Result<()> {

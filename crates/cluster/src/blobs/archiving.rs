@@ -3,7 +3,7 @@
 //! The leader uploads in rounds. A round has the live blobs of one moment, so it ends however fast tasks store checkpoints,
 //! and the next round skips those that were replaced meanwhile. A backup is a round followed by the state of that moment.
 
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
 use ringrift_core::data::{BlobId, BlobSet, Catalog, DataChange};
@@ -12,9 +12,7 @@ use ringrift_core::machine::Frozen;
 use ringrift_core::time::Moment;
 
 use super::batches;
-
-/// The blobs that the store really has, with their lengths.
-pub type Listing = BTreeMap<BlobId, u64>;
+use super::listing::Listing;
 
 /// The uploads that make one moment restorable.
 #[derive(Debug, Clone, Default)]
@@ -80,32 +78,15 @@ impl Round {
             .retain(|(id, _)| self.needed.contains(id) && !catalog.store().blobs.contains(id));
     }
 
-    /// Whether its backup may be finished. The store may have been emptied during the uploads.
+    /// Whether its backup may be finished. The store may have been emptied during the uploads. Outside of the listing, it goes by
+    /// `catalog`, which must be from after the uploads.
     #[must_use]
-    pub fn is_complete(&self, listing: &Listing) -> bool {
-        self.needed.iter().all(|id| listing.contains_key(id))
+    pub fn is_complete(&self, listing: &Listing, catalog: &Catalog) -> bool {
+        let is_unlisted = |id: &BlobId| listing.covers(id) && !listing.objects.contains_key(id);
+        let is_lacking = |id: &BlobId| !listing.covers(id) && self.needed.contains(id);
+        !self.needed.iter().any(is_unlisted)
+            && !catalog.outside_store().any(|(id, _)| is_lacking(id))
     }
-}
-
-/// Corrects the record of stored blobs. `catalog` must be from before the listing, since nodes upload meanwhile.
-#[must_use]
-pub fn corrections(catalog: &Catalog, listing: &Listing) -> Vec<DataChange> {
-    let mut found = Vec::new();
-    let mut vanished = Vec::new();
-    for (id, blob) in catalog.blobs().iter() {
-        let is_recorded = catalog.store().blobs.contains(id);
-        let is_listed = listing.get(id) == Some(&blob.bytes);
-        if is_listed && !is_recorded {
-            found.push(*id);
-        } else if is_recorded && !is_listed {
-            vanished.push(*id);
-        }
-    }
-    let mut changes = Vec::new();
-    changes.extend(batches(&found).map(|blobs| DataChange::SetStored { blobs, is_stored: true }));
-    changes
-        .extend(batches(&vanished).map(|blobs| DataChange::SetStored { blobs, is_stored: false }));
-    changes
 }
 
 /// Those of the listed backups that this cluster did not write. While there is one, the leader must delete nothing: its writer

@@ -47,7 +47,7 @@ impl Fleet {
         self.troubled_at = self.now;
         self.looked_at = self.now;
         self.was_alive = self.hosts_where(Host::is_present);
-        self.store.abandon_round();
+        self.store.change_leader();
         if self.chance.per_mille(300) {
             for voter in self.hosts_where(|host| host.is_lasting && !host.is_present()) {
                 self.replace_host(&voter)?;

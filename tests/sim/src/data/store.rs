@@ -1,8 +1,9 @@
 //! The object store, the leader's uploads and backups, and restores.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use ringrift_cluster::blobs::archiving::{self, Listing, Round};
+use ringrift_cluster::blobs::archiving::{self, Round};
+use ringrift_cluster::blobs::listing::Listing;
 use ringrift_core::data::{BlobId, DataChange};
 use ringrift_core::machine::Machine;
 use ringrift_core::time::{Moment, Span};
@@ -32,10 +33,17 @@ pub(super) enum Link {
 #[derive(Default)]
 pub(super) struct Store {
     pub(super) link: Link,
-    blobs: Listing,
+    blobs: BTreeMap<BlobId, u64>,
+    /// The objects of one listing, and the end of the last.
+    pub(super) slice_objects: usize,
+    checked_through: Option<BlobId>,
+    /// Whether this leader has listed all objects.
+    is_read: bool,
     /// Listed objects with wrong bytes, and all that ever had them.
     pub(super) damaged: BTreeSet<BlobId>,
     pub(super) ever_damaged: BTreeSet<BlobId>,
+    /// The objects that went when it was emptied, and have not come back.
+    vanished: BTreeSet<BlobId>,
     backups: VecDeque<Backup>,
     pub(super) rival: Option<Rival>,
     /// The time of the first announced backup under the cluster's id.
@@ -91,10 +99,13 @@ impl Store {
     /// An object that is there stays, even a damaged one.
     pub(super) fn put(&mut self, id: BlobId) {
         self.blobs.insert(id, 1);
+        self.vanished.remove(&id);
     }
 
-    pub(super) fn abandon_round(&mut self) {
+    pub(super) fn change_leader(&mut self) {
         self.underway = None;
+        self.checked_through = None;
+        self.is_read = false;
     }
 }
 
@@ -119,7 +130,7 @@ impl Fleet {
         match self.chance.below(12) {
             _ if store.link == Link::NoStore => {}
             0 => {
-                store.blobs.clear();
+                store.vanished.extend(std::mem::take(&mut store.blobs).into_keys());
                 store.damaged.clear();
                 store.backups.clear();
                 store.others.clear();
@@ -160,6 +171,9 @@ impl Fleet {
         if self.now.since(last.unwrap_or_default().max(self.troubled_at)) > BACKUP_AGE_MAX {
             return Err(format!("at {:?}, the last backup is of {last:?}", self.now));
         }
+        if !std::mem::replace(&mut self.store.is_read, true) {
+            self.reconcile(Listing::whole())?;
+        }
         let (mut round, mut backup) = match self.store.underway.take() {
             Some(underway) => underway,
             None => self.begin_round(last.is_none_or(|at| self.now.since(at) >= BACKUP_PERIOD))?,
@@ -167,7 +181,8 @@ impl Fleet {
         for (id, _) in &round.uploads {
             self.read_from_holders(*id)?;
         }
-        let possible = round.uploads.iter().map(|(id, _)| *id).filter(|id| self.has_holder(*id));
+        let is_possible = |id: &BlobId| self.has_holder(*id) || self.store.blobs.contains_key(id);
+        let possible = round.uploads.iter().map(|(id, _)| *id).filter(is_possible);
         let rate = if self.store.link == Link::Fast { usize::MAX } else { 1 };
         let batch = Vec::from_iter(possible.take(rate));
         batch.iter().try_for_each(|id| self.upload(*id))?;
@@ -185,9 +200,15 @@ impl Fleet {
         if !round.uploads.is_empty() && (backup.is_some() || !batch.is_empty()) {
             self.store.underway = Some((round, backup));
         } else if let Some(mut backup) = backup {
-            self.reconcile()?;
-            if !round.is_complete(&self.store.blobs) {
+            let slice = Listing::new(self.store.checked_through, self.store.slice_objects);
+            let listing = self.reconcile(slice)?;
+            self.store.checked_through = listing.end();
+            if !round.is_complete(&listing, self.machine.catalog()) {
                 return Ok(());
+            }
+            // In a store that has grown beyond a slice since it was emptied, later slices find the other vanished objects.
+            if self.store.blobs.len() >= self.store.slice_objects {
+                backup.needed.retain(|id| listing.covers(id) || !self.store.vanished.contains(id));
             }
             backup.history.manifest.blobs = round.needed;
             let created = backup.history.name.created;
@@ -202,16 +223,24 @@ impl Fleet {
             self.store.backups.push_back(backup);
             self.check_deletion()?;
             if self.may_delete(&self.machine) {
-                self.expire();
+                self.expire(listing);
             }
             self.store.backups.iter().try_for_each(|backup| self.check_backup(backup))?;
         }
         Ok(())
     }
 
-    /// The one listing of a backup follows its uploads.
-    fn reconcile(&mut self) -> Checked {
-        self.change(archiving::corrections(self.machine.catalog(), &self.store.blobs))
+    fn reconcile(&mut self, mut listing: Listing) -> Checked<Listing> {
+        while let Some((mut range, most)) = listing.next_request() {
+            let in_range = self.store.blobs.iter().filter(|(id, _)| range.contains(id));
+            let objects = BTreeMap::from_iter(in_range.take(most).map(|(id, bytes)| (*id, *bytes)));
+            if objects.len() == most {
+                range.through = objects.keys().next_back().copied();
+            }
+            listing.add(range, objects);
+        }
+        self.change(listing.corrections(self.machine.catalog()))?;
+        Ok(listing)
     }
 
     fn begin_round(&mut self, is_backup: bool) -> Checked<(Round, Option<Backup>)> {
@@ -242,10 +271,10 @@ impl Fleet {
         Ok((round, backup))
     }
 
-    fn expire(&mut self) {
+    fn expire(&mut self, listing: Listing) {
         let Store { blobs, damaged, backups, .. } = &mut self.store;
         backups.drain(..backups.len().saturating_sub(BACKUPS_KEPT));
-        for id in archiving::forgotten(self.machine.catalog(), blobs.keys().copied()) {
+        for id in archiving::forgotten(self.machine.catalog(), listing.objects.into_keys()) {
             let is_needed = backups.iter().any(|it| it.history.manifest.blobs.contains(&id));
             if !is_needed || self.flaw == Some(Flaw::EarlyDeletion) {
                 blobs.remove(&id);
@@ -279,7 +308,7 @@ impl Fleet {
         self.store.others.retain(|it| !it.name.cluster.starts_with("drill"));
         self.store.origin = origin(&history);
         self.store.backups = VecDeque::new();
-        self.store.underway = None;
+        self.store.change_leader();
         self.store.rival = None;
         self.store.marked = None;
         self.machine = machine;

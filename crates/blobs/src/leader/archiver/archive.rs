@@ -9,7 +9,8 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, anyhow, bail};
 use futures::StreamExt as _;
-use ringrift_cluster::blobs::archiving::{self, Listing, Round};
+use ringrift_cluster::blobs::archiving::{self, Round};
+use ringrift_cluster::blobs::listing::{Listing, SLICE_OBJECTS};
 use ringrift_consensus::{Consensus, aside};
 use ringrift_core::data::{BlobId, Catalog, DataChange};
 use ringrift_core::limits;
@@ -41,6 +42,19 @@ pub(super) struct Memory {
     /// The time of the newest backup, whoever wrote it.
     pub(super) newest: Option<Moment>,
     uncopied: Uncopied,
+    /// The end of the last slice that was listed.
+    checked_through: Option<BlobId>,
+}
+
+impl Memory {
+    fn next_slice(&self) -> Listing {
+        // The blobs that are on their way from an ancestor may lie anywhere.
+        if self.uncopied.awaited.is_empty() {
+            Listing::new(self.checked_through, SLICE_OBJECTS)
+        } else {
+            Listing::whole()
+        }
+    }
 }
 
 /// This cluster's directory in the store.
@@ -87,29 +101,47 @@ impl Archive<'_> {
         Ok(change_data(self.consensus, vec![DataChange::SetStored { blobs, is_stored }]).await?)
     }
 
-    /// Copies the blobs that only ancestors have, and corrects the catalog by a listing. Returns that listing, without
-    /// the objects of a wrong length.
-    pub(super) async fn reconcile(&self, memory: &mut Memory) -> Result<Listing> {
+    /// Carries a listing out, copies its blobs that only ancestors have, and corrects the catalog by it. Returns it without the
+    /// objects of a wrong length.
+    pub(super) async fn reconcile(
+        &self,
+        mut listing: Listing,
+        memory: &mut Memory,
+    ) -> Result<Listing> {
         let catalog = self.catalog();
-        let mut stored = self.bucket.blobs(&self.cluster).await?;
+        while let Some((range, most)) = listing.next_request() {
+            let slice = self.bucket.blobs(&self.cluster, range, most).await?;
+            listing.add(slice.range, slice.objects);
+        }
+        let objects = &mut listing.objects;
         // The leader has emptied these because they were damaged, as those of the ancestors are.
-        let emptied =
-            BTreeSet::from_iter(stored.iter().filter(|(_, bytes)| **bytes == 0).map(|(id, _)| *id));
-        stored.retain(|id, bytes| catalog.blobs().get(id).is_none_or(|blob| blob.bytes == *bytes));
+        let emptied = BTreeSet::from_iter(
+            objects.iter().filter(|(_, bytes)| **bytes == 0).map(|(id, _)| *id),
+        );
+        objects.retain(|id, bytes| catalog.blobs().get(id).is_none_or(|blob| blob.bytes == *bytes));
         memory.uncopied =
-            self.copy_from_ancestors(&catalog, &mut stored, &emptied, &memory.uncopied).await?;
+            self.copy_from_ancestors(&catalog, &mut listing, &emptied, &memory.uncopied).await?;
         // The listing of a missing directory is empty.
         self.bucket.require(&self.cluster).await?;
         self.problems.note(Concern::Ancestors, memory.uncopied.outcome());
-        let corrections = if memory.uncopied.awaited.is_empty() {
-            archiving::corrections(&catalog, &stored)
-        } else {
-            let mut readable = stored.clone();
-            readable.extend(memory.uncopied.awaited.clone());
-            archiving::corrections(&catalog, &readable)
-        };
+        let mut readable = listing.clone();
+        readable.objects.extend(memory.uncopied.awaited.clone());
+        let corrections = aside(move || readable.corrections(&catalog)).await?;
+        if corrections
+            .iter()
+            .any(|change| matches!(change, DataChange::SetStored { is_stored: false, .. }))
+        {
+            tracing::warn!("objects have vanished from the store; uploading those that nodes have");
+        }
         change_data(self.consensus, corrections).await?;
-        Ok(stored)
+        Ok(listing)
+    }
+
+    /// Reconciles the next slice.
+    pub(super) async fn check_slice(&self, memory: &mut Memory) -> Result<Listing> {
+        let listing = self.reconcile(memory.next_slice(), memory).await?;
+        memory.checked_through = listing.end();
+        Ok(listing)
     }
 
     /// The next round, and the version of the facts that it is for. It is empty if that version is `done`.
@@ -137,9 +169,12 @@ impl Archive<'_> {
             let is_there = is_stored()
                 || (is_delegated && self.bucket.has_blob(&self.cluster, id, bytes).await);
             if !is_there {
-                self.bucket
-                    .put_blob(&self.cluster, id, bytes, self.data.pass_through(id).await?)
-                    .await?;
+                match self.data.pass_through(id).await {
+                    Ok(content) => self.bucket.put_blob(&self.cluster, id, bytes, content).await?,
+                    // A holder that is gone may have uploaded its blob without a record.
+                    Err(_) if self.bucket.has_blob(&self.cluster, id, bytes).await => {}
+                    Err(error) => return Err(error.into()),
+                }
             }
             anyhow::Ok(id)
         };
@@ -188,46 +223,56 @@ impl Archive<'_> {
         forked: Moment,
         memory: &mut Memory,
     ) -> Result<(BackupName, Listing)> {
-        for _ in 0..BACKUP_TRIES_MAX {
+        let slice = memory.next_slice();
+        for tries in 0..BACKUP_TRIES_MAX {
             let (state, facts) = {
                 let (snapshot, facts) = self.consensus.backup().await?;
                 let head = backup::head(&snapshot, self.data.node_id(), created);
                 (backup::state(ringrift_wire::backup::begin(&head)?, &snapshot)?, facts)
             };
             let uploaded = self.complete(aside(move || Round::of(&facts)).await?).await;
-            // Also after a failure: a holder that is gone may have uploaded its blob without a record.
-            let listed = self.reconcile(memory).await;
+            // Also after a failure, so that a backup which keeps failing does not stop the checks.
+            let listed = if tries == 0 {
+                self.check_slice(memory).await
+            } else {
+                self.reconcile(slice.clone(), memory).await
+            };
             let round = uploaded?;
-            let stored = listed?;
-            if !round.is_complete(&stored) {
+            let listing = listed?;
+            if !round.is_complete(&listing, &self.catalog()) {
                 continue;
             }
             let name = BackupName { cluster: self.cluster.clone(), created };
             let backups = self.backups().await?;
             self.announce(&name, &backups).await?;
             let rival = backups.foreign.last().copied();
-            let manifest = Manifest {
+            let manifest = Arc::new(Manifest {
                 ancestors: self.ancestors(),
                 forked: Some(forked),
                 rival,
                 blobs: round.needed,
-            };
+            });
             self.bucket
-                .put_backup(&name, state, &manifest)
+                .put_backup(&name, state, Arc::clone(&manifest))
                 .await
                 .context("cannot write a backup")?;
-            memory.manifests.add(created, &manifest.blobs);
+            let mut known = std::mem::take(&mut memory.manifests);
+            memory.manifests = aside(move || {
+                known.add(created, &manifest.blobs);
+                known
+            })
+            .await?;
             memory.forked = Some(forked);
             memory.newest = backups.all.last().copied().max(Some(created));
-            return Ok((name, stored));
+            return Ok((name, listing));
         }
         bail!("the store lacks blobs that the backup needs")
     }
 
-    /// An object that cannot be deleted does not keep the others.
+    /// Deletes old backups, and the unneeded blobs of a listing. An object that cannot be deleted does not keep the others.
     pub(super) async fn clean_up(
         &self,
-        stored: Listing,
+        listing: Listing,
         backups_kept: usize,
         memory: &mut Memory,
     ) -> Result<()> {
@@ -235,7 +280,7 @@ impl Archive<'_> {
             return Ok(());
         }
         let mut outcome = self.bucket.expire(&self.cluster, backups_kept).await;
-        let forgotten = archiving::forgotten(&self.catalog(), stored.into_keys());
+        let forgotten = archiving::forgotten(&self.catalog(), listing.objects.into_keys());
         let unneeded =
             self.bucket.unneeded(&self.cluster, forgotten, &mut memory.manifests).await?;
         for blobs in unneeded.chunks(limits::BATCH_ITEMS_MAX) {

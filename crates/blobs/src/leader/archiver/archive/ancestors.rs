@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Result, bail};
 use futures::StreamExt as _;
-use ringrift_cluster::blobs::archiving::Listing;
+use ringrift_cluster::blobs::listing::Listing;
 use ringrift_core::data::{BlobId, Catalog};
 use ringrift_store::{Access, AccessError, OUTAGE};
 
@@ -25,7 +25,7 @@ pub(super) struct Uncopied {
     /// Their number of failed copies.
     failures: BTreeMap<BlobId, u32>,
     /// Those that still count as stored, since readers look in the ancestors' directories too.
-    pub(super) awaited: Listing,
+    pub(super) awaited: BTreeMap<BlobId, u64>,
     last_failure: Option<String>,
 }
 
@@ -47,31 +47,39 @@ fn is_unreadable(failure: &AccessError, failures: u32) -> bool {
 }
 
 impl Archive<'_> {
-    /// Adds the copies to `stored`. It fails only if the whole store does.
+    /// Copies the blobs that a listing lacks, and adds them to it. It fails only if the whole store does.
     pub(super) async fn copy_from_ancestors(
         &self,
         catalog: &Catalog,
-        stored: &mut Listing,
+        listing: &mut Listing,
         emptied: &BTreeSet<BlobId>,
         earlier: &Uncopied,
     ) -> Result<Uncopied> {
         let failures_of = |id: &BlobId| earlier.failures.get(id).copied().unwrap_or(0);
-        let mut uncopied = Uncopied::default();
+        let mut uncopied = Uncopied {
+            failures: earlier.failures.clone(),
+            awaited: BTreeMap::new(),
+            last_failure: earlier.last_failure.clone(),
+        };
+        uncopied.failures.retain(|id, _| !listing.covers(id) && catalog.lost().contains(id));
         for ancestor in self.ancestors() {
             let mut wanted = Vec::new();
-            for id in catalog.store().blobs.iter().chain(catalog.lost().iter()) {
-                if !stored.contains_key(id)
-                    && !emptied.contains(id)
-                    && let Some(blob) = catalog.blobs().get(id)
-                {
-                    wanted.push((*id, blob.bytes));
+            for range in listing.ranges() {
+                let mut lacking = Vec::new();
+                for (id, blob) in catalog.blobs().range(*range) {
+                    let is_expected =
+                        catalog.store().blobs.contains(id) || catalog.lost().contains(id);
+                    if is_expected && !listing.objects.contains_key(id) && !emptied.contains(id) {
+                        lacking.push((*id, blob.bytes));
+                    }
+                }
+                if !lacking.is_empty() {
+                    let theirs = self.bucket.blobs(&ancestor, *range, usize::MAX).await?.objects;
+                    wanted.extend(
+                        lacking.into_iter().filter(|(id, bytes)| theirs.get(id) == Some(bytes)),
+                    );
                 }
             }
-            if wanted.is_empty() {
-                break;
-            }
-            let theirs = self.bucket.blobs(&ancestor).await?;
-            wanted.retain(|(id, bytes)| theirs.get(id) == Some(bytes));
             // Lost blobs come last, and take turns.
             wanted.sort_by_key(|(id, _)| (catalog.lost().contains(id), failures_of(id)));
             uncopied.failures.extend(wanted.iter().map(|(id, _)| (*id, failures_of(id))));
@@ -80,7 +88,7 @@ impl Archive<'_> {
                 for (id, bytes, outcome) in self.copy(&ancestor, batch.to_vec()).await? {
                     is_hopeless &= outcome.is_err() && catalog.lost().contains(&id);
                     let Err(failure) = outcome else {
-                        stored.insert(id, bytes);
+                        listing.objects.insert(id, bytes);
                         uncopied.failures.remove(&id);
                         continue;
                     };
