@@ -95,6 +95,9 @@ async fn of_cluster(
         findings.extend(store.damaged.iter().map(cluster::of_damage));
         findings.extend(store.at_risk.map(|it| cluster::of_blobs(it, status)));
     }
+    findings.extend(
+        super::status::near_limits(client, status).await.into_iter().map(cluster::of_limit),
+    );
     let (nodes, members) = tokio::join!(client.get::<Nodes>("/nodes"), client.members());
     findings.extend(members.iter().flat_map(cluster::of_members));
     let with_capacity = nodes.as_ref().map(|nodes| nodes.nodes.as_slice()).unwrap_or_default();

@@ -6,8 +6,9 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use ringrift_client::{Client, ClientError};
+use ringrift_wire::limits::{NearLimit, NearLimits};
 use ringrift_wire::status::{
-    Health, NodeFacts, Peer, PeerLink, PeerState, RaftStats, Status, WorkStats,
+    Health, NodeFacts, Peer, PeerLink, PeerState, RaftStats, Role, Status, WorkStats,
 };
 use ringrift_wire::store::{BlobsAtRisk, DamagedCopies, StoreStatus};
 use serde::Serialize;
@@ -35,6 +36,9 @@ struct Report {
 /// Only the leader knows the store, and the status must appear without one too.
 const STORE_TIMEOUT: Duration = Duration::from_secs(3);
 
+/// Counting the users of a million blobs takes seconds.
+const LIMITS_TIMEOUT: Duration = Duration::from_secs(10);
+
 /// `None` if the cluster cannot tell.
 pub(super) async fn store(client: &Client, status: &Status) -> Option<StoreStatus> {
     if status.leader_id.is_none() || !status.voter_quorum_ok {
@@ -47,6 +51,19 @@ pub(super) async fn store(client: &Client, status: &Status) -> Option<StoreStatu
         output::note("the leader is too busy to count the blobs at risk; see `ringrift events`");
     }
     whole.or(brief).ok()?.ok()
+}
+
+/// With their users, if a replica tells them in time.
+pub(super) async fn near_limits(client: &Client, status: &Status) -> Vec<NearLimit> {
+    // Only a client agent does not know whether there are any.
+    let may_ask_voter = status.role == Role::Client && status.voters_alive > 0;
+    if status.near_limits.is_empty() && !may_ask_voter {
+        return Vec::new();
+    }
+    match tokio::time::timeout(LIMITS_TIMEOUT, client.get::<NearLimits>("/cluster/limits")).await {
+        Ok(Ok(named)) => named.limits,
+        Ok(Err(_)) | Err(_) => status.near_limits.clone(),
+    }
 }
 
 pub(super) fn store_in_words(store: &StoreStatus) -> String {
@@ -101,9 +118,11 @@ async fn patiently<T>(
 }
 
 pub(crate) async fn run(client: &Client, json: bool) -> Result<ExitCode, Failure> {
-    let status = patiently("the agent", client.status()).await?;
+    let mut status = patiently("the agent", client.status()).await?;
     let work = patiently("a voter", client.get::<RaftStats<WorkStats>>("/raft/work"));
-    let (work, store) = tokio::join!(work, store(client, &status));
+    let (work, store, limits) =
+        tokio::join!(work, store(client, &status), near_limits(client, &status));
+    status.near_limits = limits;
     let work = work.map(|work| work.stats);
     let at_risk = store.as_ref().and_then(|store| store.at_risk.clone());
     let damaged = store.as_ref().map(|store| store.damaged.clone()).unwrap_or_default();
@@ -137,6 +156,13 @@ pub(crate) async fn run(client: &Client, json: bool) -> Result<ExitCode, Failure
     store.iter().for_each(print_store);
     at_risk.iter().for_each(|it| output::line(&format!("data at risk: {}", it.message)));
     print_damage(&damaged);
+    for near in &status.near_limits {
+        let state = if near.is_reached() { "reached" } else { "near" };
+        output::line(&format!(
+            "a limit is {state}: {}. To make room, {}",
+            near.message, near.remedy
+        ));
+    }
     print_agents(&status);
     status.warnings.iter().for_each(|warning| output::line(warning));
     tell_of_other_settings(&status);

@@ -26,6 +26,7 @@ pub mod copying;
 pub mod departure;
 pub mod devices;
 pub mod idle;
+pub mod limit_watch;
 pub mod membership;
 pub mod notifying;
 pub mod room;

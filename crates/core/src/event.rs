@@ -19,6 +19,7 @@ use crate::access::AccessChange;
 use crate::data::{Alarm, BlobId};
 use crate::health::Absence;
 use crate::id::{NodeId, QueueName, ReceiverName, RunId, WorkId};
+use crate::limit_usage::LimitUsage;
 use crate::mode::{ModeChange, ModeState};
 use crate::queue::checkpoints::Fallback;
 use crate::queue::item::{Cause, Status};
@@ -319,6 +320,8 @@ pub enum Incident {
         /// Their number.
         copies: u32,
     },
+    /// It leads, and the cluster has come near a limit or has reached it.
+    NearLimit(Box<LimitUsage>),
 }
 
 /// The place of a damaged copy.
@@ -460,6 +463,7 @@ impl Event {
                 Incident::Elected { .. } => EventKind::LeaderElected,
                 Incident::Online => EventKind::AgentOnline,
                 Incident::Damaged { .. } => EventKind::DataDamaged,
+                Incident::NearLimit(_) => EventKind::LimitNear,
             },
         }
     }
@@ -471,6 +475,9 @@ impl Event {
             Self::RunEnded { outcome: RunOutcome::Failed { .. }, .. }
             | Self::DataAlarm(Alarm { lost: 1.., .. })
             | Self::OnNode { incident: Incident::Duty { error: Some(_), .. }, .. } => {
+                Severity::Error
+            }
+            Self::OnNode { incident: Incident::NearLimit(usage), .. } if usage.is_reached() => {
                 Severity::Error
             }
             Self::Note(note) => note.severity,

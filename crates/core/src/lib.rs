@@ -28,6 +28,7 @@ pub mod event;
 #[doc(hidden)]
 pub mod fixtures;
 pub mod health;
+pub mod limit_usage;
 pub mod machine;
 pub mod mode;
 pub mod notify;

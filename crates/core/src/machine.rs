@@ -15,6 +15,7 @@ mod checks;
 mod data;
 mod events;
 mod items;
+mod limit_usage;
 mod members;
 mod modes;
 mod namespaces;

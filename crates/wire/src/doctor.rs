@@ -29,6 +29,8 @@ pub enum Topic {
     Store,
     /// The copies of blobs.
     Data,
+    /// The limits that all users of the cluster share.
+    Limits,
     /// Whether the kernel enforces the limits of tasks.
     Cgroups,
     /// The driver and its cards.

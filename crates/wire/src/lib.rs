@@ -17,6 +17,7 @@ pub mod elo;
 pub mod event;
 pub mod games;
 pub mod job;
+pub mod limits;
 pub mod lock;
 pub mod mode;
 pub mod network;

@@ -12,6 +12,7 @@ pub use self::members::{
     AddMember, AddedMember, ClusterMember, ClusterMembers, Join, Joined, Part, RemoveQuery,
     Removed, ReplacementWait, Snapshotted, Transfer, Transferred,
 };
+use crate::limits::NearLimit;
 use crate::mode::ModeWish;
 pub use crate::mode::{ConsensusMode, MembershipMode};
 use crate::version::ProgramBuild;
@@ -74,6 +75,9 @@ pub struct Status {
     /// The leader's alarm about blobs and backups, in words. Absent if all is well, and on clients.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub data_at_risk: Option<String>,
+    /// The limits of which the cluster uses at least 80 %, without their users. Absent on clients.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub near_limits: Vec<NearLimit>,
     /// Problems between agents with their remedies, such as a second cluster with the same secret.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,

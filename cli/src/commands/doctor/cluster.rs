@@ -1,6 +1,7 @@
 //! Judges the views of a cluster. The findings go into bug reports, so they quote no text of a user.
 
 use ringrift_wire::doctor::{Finding, Topic};
+use ringrift_wire::limits::NearLimit;
 use ringrift_wire::status::{ClusterMembers, Peer, PeerLink, PeerState, Status};
 use ringrift_wire::store::{BlobsAtRisk, DamagePlace, DamagedCopies, StoreStatus};
 use ringrift_wire::tenancy::{DrainedNode, NodeCapacity, Nodes, ReportedBy};
@@ -62,6 +63,14 @@ pub(super) fn of_blobs(BlobsAtRisk { lost, message, .. }: BlobsAtRisk, status: &
         Topic::Data.warning(message, "make room on a voter without a known end, or use --store")
     } else {
         Topic::Data.ok(format!("{message}, since this is the only node"))
+    }
+}
+
+pub(super) fn of_limit(near: NearLimit) -> Finding {
+    if near.is_reached() {
+        Topic::Limits.failed(near.message, &near.remedy)
+    } else {
+        Topic::Limits.warning(near.message, &near.remedy)
     }
 }
 

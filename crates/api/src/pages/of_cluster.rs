@@ -18,7 +18,7 @@ use super::{Shown, of_runs, shown};
 use crate::AppState;
 use crate::middleware::forward;
 use crate::v1::nodes::{capacities, drained};
-use crate::v1::{elo, queue, queue_settings, raft, status};
+use crate::v1::{elo, limits, queue, queue_settings, raft, status};
 
 /// Events on the overview.
 const LATELY_SHOWN: usize = 6;
@@ -34,7 +34,12 @@ async fn work(app: &AppState) -> Option<WorkStats> {
 }
 
 async fn overview_with(app: &AppState, insight: Insight<'_>, made: Made) -> Page {
-    let status = status::status(State(app.clone())).await.0;
+    let mut status = status::status(State(app.clone())).await.0;
+    if matches!(insight, Insight::Open { .. })
+        && let Ok(named) = limits::with_users(app.clone()).await
+    {
+        status.near_limits = named;
+    }
     let work = work(app).await;
     overview::page(&Overview { status: &status, work: work.as_ref(), insight }, made)
 }

@@ -8,6 +8,7 @@ use ringrift_core::id::NodeId;
 use ringrift_core::machine::Machine;
 use ringrift_core::mode::ConsensusMode;
 use ringrift_node::requests::convert;
+use ringrift_wire::limits::NearLimit;
 use ringrift_wire::status::{
     HybridStatus, JobStats, LowDisk, RaftSection, RaftStats, RaftStatus, Role, Status, SwimRaft,
     SwimSection, SwimSummary, WorkStats,
@@ -100,6 +101,7 @@ pub(crate) async fn status(State(app): State<AppState>) -> Json<Status> {
         low_disks: app.requests.consensus.as_ref().map(low_disks).unwrap_or_default(),
         refuses_new_work: app.requests.consensus.as_ref().and_then(refuses_new_work),
         data_at_risk: app.requests.consensus.as_ref().and_then(data_at_risk),
+        near_limits: app.requests.consensus.as_ref().map(near_limits).unwrap_or_default(),
     })
 }
 
@@ -110,6 +112,10 @@ fn low_disks(consensus: &Consensus) -> Vec<LowDisk> {
 
 fn data_at_risk(consensus: &Consensus) -> Option<String> {
     consensus.read(|machine| machine.catalog().alarm()).in_words()
+}
+
+fn near_limits(consensus: &Consensus) -> Vec<NearLimit> {
+    consensus.read(Machine::near_limits).iter().map(convert::near_limits::near_limit).collect()
 }
 
 fn refuses_new_work(consensus: &Consensus) -> Option<String> {

@@ -72,6 +72,7 @@ pub(super) fn tell() -> Story {
     story.reservation();
     story.declines();
     story.damage();
+    story.near_limits();
     story
 }
 

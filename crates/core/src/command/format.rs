@@ -249,7 +249,7 @@ fn of_incident(incident: &Incident) -> u16 {
         | Incident::SyncStarted { blobs: _ }
         | Incident::SyncCompleted { blobs: _ }
         | Incident::GpuIdle { gpu: _ } => FORMAT_WITH_REACTIONS,
-        Incident::Damaged { place: _, blob: _, copies: _ } => FORMAT_12,
+        Incident::Damaged { place: _, blob: _, copies: _ } | Incident::NearLimit(_) => FORMAT_12,
     }
 }
 

@@ -216,6 +216,9 @@ kinds! {
     DataDamaged = "data_damaged", Warning, [], "copies did not match their digests; `place` is `file`, `directory` or `store`",
         "{message}",
         { node_id: Text, place: Text, digest: Text, copies: Number, message: Text }
+    LimitNear = "limit_near", Warning, [], "the cluster uses 80 % of one of its limits; all of it is an error",
+        "{message}. To make room, {remedy}",
+        { limit: Text, used: Number, most: Number, message: Text, remedy: Text }
     CheckpointLost = "checkpoint_lost", Warning, [], "a task starts from an older checkpoint, or from none",
         "{message}",
         { work_id: Text, task: MaybeText, lost: Text, checkpoint: MaybeText, message: Text }

@@ -8,6 +8,7 @@
 mod arrivals;
 mod format;
 mod health;
+mod limits;
 mod loops;
 mod lost_nodes;
 mod pairs;
@@ -71,6 +72,7 @@ pub fn keep_data_and_loops<'a>(
         if let Some(consensus) = consensus {
             tokio::join!(
                 ringrift_blobs::leader::run(consensus, data, archiver),
+                limits::watch(consensus, data.node_id()),
                 loops::step(consensus, data)
             );
         }

@@ -13,6 +13,7 @@ pub mod job;
 pub mod json;
 pub mod loops;
 pub mod mode;
+pub mod near_limits;
 pub mod optimization;
 pub mod outputs;
 pub mod pair;

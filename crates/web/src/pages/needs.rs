@@ -115,6 +115,18 @@ fn of_cluster(status: &Status, made: Made) -> Vec<Need> {
     if let Some(risk) = &status.data_at_risk {
         needs.push(about_nodes(Mark::bad("at risk"), "Data", format!("is at risk: {risk}")));
     }
+    needs.extend(status.near_limits.iter().map(|near| {
+        let (mark, state) = if near.is_reached() {
+            (Mark::bad("full"), "reached")
+        } else {
+            (Mark::warn("nearly full"), "near")
+        };
+        about_nodes(
+            mark,
+            "A limit",
+            format!("is {state}: {}. To make room, {}", near.message, near.remedy),
+        )
+    }));
     if let Some(reason) = &status.refuses_new_work {
         needs.push(about_nodes(Mark::warn("full"), "New work", format!("is refused: {reason}")));
     }

@@ -61,6 +61,7 @@ pub const ROUTES: &[Route] = &[
     route("POST", "/ca/rotate", &[Operate], InSession),
     route("GET", "/cluster/backup", &[Operate], Harmless),
     route("POST", "/cluster/join", &[Peer], Harmless),
+    route("GET", "/cluster/limits", &[View], Harmless),
     route("GET", "/cluster/members", &[Open], Harmless),
     route("POST", "/cluster/members", &[Operate], Harmless),
     route("DELETE", "/cluster/members/{node_id}", &[Operate], Never),

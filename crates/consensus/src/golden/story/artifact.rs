@@ -3,6 +3,7 @@
 use ringrift_core::command::Command;
 use ringrift_core::data::{Alarm, BlobId, DataChange};
 use ringrift_core::event::{DamagePlace, Incident};
+use ringrift_core::limit_usage::LimitUsage;
 use ringrift_core::queue::artifact::{Artifact, Checkpoint, LogCopy};
 use ringrift_core::time::{Moment, Span};
 
@@ -59,5 +60,15 @@ impl Story {
         let change =
             DataChange::AnnounceBackup { created: Moment(1_700_000_000_000), kept_from: Moment(7) };
         self.act(Command::ChangeData(change));
+    }
+
+    pub(super) fn near_limits(&mut self) {
+        let limits = Vec::from_iter(self.machine.limit_usages());
+        for usage in limits {
+            let users = vec![("queue default".to_owned(), 7)];
+            let usage = LimitUsage { used: 8, most: 10, users, ..usage };
+            let incident = Incident::NearLimit(Box::new(usage));
+            self.act(Command::RecordIncident { node: name("node-a"), incident });
+        }
     }
 }

@@ -120,7 +120,7 @@ impl Machine {
         }
     }
 
-    fn tasks_with_checkpoints(&self) -> usize {
+    pub(in crate::machine) fn tasks_with_checkpoints(&self) -> usize {
         self.facts.history.checkpoints.len() + self.facts.history.kept.len()
     }
 

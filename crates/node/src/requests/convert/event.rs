@@ -22,6 +22,7 @@ use ringrift_core::run::change::RunChange;
 use ringrift_core::run::{RunOutcome, RunSpec, report};
 use ringrift_core::time::{Moment, Span};
 use ringrift_wire::event;
+use ringrift_wire::limits::NearLimit;
 use serde_json::{Value, json};
 
 use super::training::of_news;
@@ -393,6 +394,11 @@ fn on_node(node: &str, incident: &Incident) -> Value {
                 "copies": copies,
                 "message": damaged.to_string(),
             })
+        }
+        Incident::NearLimit(usage) => {
+            let NearLimit { limit, used, most, message, remedy, users: _ } =
+                super::near_limits::near_limit(usage);
+            json!({ "limit": limit, "used": used, "most": most, "message": message, "remedy": remedy })
         }
         Incident::Elected { term } => json!({ "leader_id": node, "term": term }),
         Incident::ElectionReset | Incident::Online => json!({ "node_id": node }),

@@ -8,6 +8,7 @@ use ringrift_core::data::BlobId;
 use ringrift_core::event::{DamagePlace, Incident, Note, Severity};
 use ringrift_core::fixtures::{gauntlet, job};
 use ringrift_core::health::Absence;
+use ringrift_core::limit_usage::{ClusterLimit, LimitUsage};
 use ringrift_core::mode::{ConsensusMode, MembershipMode, ModeChange, ModeWish};
 use ringrift_core::notify::{DeliveryStep, NotifyChange};
 use ringrift_core::optimization::{OptimizationChange, OptimizationStep, SearchState};
@@ -33,6 +34,12 @@ impl Dice<'_> {
             Incident::GpuIdle { gpu: "1".into() },
             Incident::SyncCompleted { blobs: 1 },
             Incident::Damaged { place: DamagePlace::File, blob: BlobId([1; 32]), copies: 1 },
+            Incident::NearLimit(Box::new(LimitUsage {
+                limit: ClusterLimit::Runs,
+                used: 4,
+                most: 5,
+                users: Vec::new(),
+            })),
         ];
         match self.below(10) {
             0 => Command::InitCluster { cluster_id: self.name(&["", "one", "two"]) },

@@ -87,6 +87,10 @@ impl KeptResults {
             .map_or(ResultRoom::None, |(_, oldest)| ResultRoom::After(oldest.clone()))
     }
 
+    pub(in crate::machine) const fn total(&self) -> u64 {
+        self.total
+    }
+
     fn held(&self, namespace: &str) -> u64 {
         self.bytes.get(namespace).copied().unwrap_or(0)
     }
