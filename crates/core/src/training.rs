@@ -402,6 +402,8 @@ pub enum TrainingStep {
     },
     /// The generation is played against these opponents.
     Matched(Vec<(Opponent, u32)>),
+    /// The games before the generation leave the window now, and not with the next training, to make room in the catalog.
+    Release,
 }
 
 impl TrainingChange {

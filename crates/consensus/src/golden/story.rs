@@ -73,6 +73,7 @@ pub(super) fn tell() -> Story {
     story.declines();
     story.damage();
     story.near_limits();
+    story.released_games();
     story
 }
 

@@ -329,6 +329,7 @@ fn of_training(change: &TrainingChange) -> u16 {
 /// A step needs no format for what the spec of its Training has brought, such as reactions.
 fn of_training_step(step: &TrainingStep) -> u16 {
     match step {
+        TrainingStep::Release => FORMAT_12,
         TrainingStep::Diverged { pauses: _ } | TrainingStep::Matched(_) => FORMAT_11,
         TrainingStep::Measured(_, _)
         | TrainingStep::Ungated

@@ -8,7 +8,9 @@ use alloc::vec::Vec;
 
 use super::callers::is_kept_for;
 use super::{Machine, invalid};
-use crate::command::{FORMAT_10, FORMAT_WITH_REACTIONS, FORMAT_WITH_TRAINING, Refusal, Reply};
+use crate::command::{
+    FORMAT_10, FORMAT_12, FORMAT_WITH_REACTIONS, FORMAT_WITH_TRAINING, Refusal, Reply,
+};
 use crate::data::{BlobId, Catalog, DataChange, DataWord, Placement};
 use crate::event::Event;
 use crate::id::{NodeId, RunId};
@@ -113,9 +115,16 @@ impl Machine {
         let lost = catalog.lost().len();
         let alarm = catalog.alarm();
         let isolated = catalog.isolates();
+        let was_full = catalog.blobs().len() >= room.blobs;
         catalog.apply(change, self.facts.now, room).map_err(|problem| invalid("data", problem))?;
         if catalog.lost().len() < lost {
             self.end_waits_for_holders();
+        }
+        if was_full
+            && self.facts.catalog.blobs().len() < room.blobs
+            && self.facts.format >= FORMAT_12
+        {
+            self.retry_trainings();
         }
         if self.facts.catalog.isolates() && !isolated {
             self.grant_used_blobs();

@@ -16,7 +16,7 @@ use alloc::vec::Vec;
 
 use super::{Machine, invalid};
 use crate::command::{Command, FORMAT_10, FORMAT_11, FORMAT_WITH_TRAINING_FIXES, Refusal, Reply};
-use crate::data::{BlobId, DataChange, DataWord};
+use crate::data::{BlobId, DataChange, DataWord, no_room_for_blobs};
 use crate::event::{Event, TrainingNews};
 use crate::id::{NodeId, Owner, QueueName, RunId};
 use crate::plan::training::Planner;
@@ -56,7 +56,14 @@ impl Machine {
                 || self.first_waiting(&run.id).is_some()
         };
         let find = |id: &RunId| self.run(id);
-        let runs = self.runs_for(&training.queue, now, &find);
+        let mut runs = self.runs_for(&training.queue, now, &find);
+        let [blobs, parts] = self.catalog_usages();
+        // Its tasks would work, and then fail to store their outputs.
+        if blobs.is_reached() {
+            runs.refusal.get_or_insert_with(|| {
+                invalid("data", no_room_for_blobs(self.catalog_limits().blobs))
+            });
+        }
         ask(&Planner {
             training,
             runs,
@@ -67,6 +74,7 @@ impl Machine {
             },
             is_failing: &|run| self.is_failing(training, run, now),
             catalog: &self.facts.catalog,
+            is_short_of_blobs: blobs.is_near() || parts.is_near(),
             trainers: &|needs, shards| self.trainers(needs, shards),
             format: self.facts.format,
         })

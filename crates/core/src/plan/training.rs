@@ -51,6 +51,8 @@ pub struct Planner<'a> {
     pub is_failing: &'a dyn Fn(&Run) -> bool,
     /// The blobs.
     pub catalog: &'a Catalog,
+    /// Whether the catalog is near one of its limits.
+    pub is_short_of_blobs: bool,
     /// The preferences of a training that has these needs and reads these shards.
     pub trainers: &'a dyn Fn(&Needs, &[BlobId]) -> Vec<String>,
     /// The format of the cluster.
@@ -143,11 +145,10 @@ impl Planner<'_> {
         if training.reigns.is_empty() {
             return [self.first_model()].into();
         }
-        let mut rulings: Vec<_> = training
-            .numbered()
-            .skip(1)
-            .filter_map(|(number, generation)| self.replay(number, generation))
-            .collect();
+        let mut rulings = Vec::from_iter(self.release());
+        let generations = training.numbered().skip(1);
+        rulings
+            .extend(generations.filter_map(|(number, generation)| self.replay(number, generation)));
         if training.state == TrainingState::Complete {
             return rulings;
         }

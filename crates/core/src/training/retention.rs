@@ -60,14 +60,18 @@ impl Training {
     /// waits for a replay keeps its shards, since the replay is compared with them.
     pub(crate) fn release_games_before(&mut self, oldest: u32) {
         for generation in self.generations.iter_mut().take(oldest as usize) {
-            if !generation.wants_replay
+            if can_release(generation)
                 && let Some(played) = &mut generation.played
-                && !played.shards.is_empty()
             {
                 played.shards = Arc::default();
                 played.sizes = Arc::default();
             }
         }
+    }
+
+    /// Whether [`Self::release_games_before`] would change anything.
+    pub(crate) fn keeps_games_before(&self, oldest: u32) -> bool {
+        self.generations.iter().take(oldest as usize).any(can_release)
     }
 
     /// Whether a model could become champion without proving better, as nearly all then do.
@@ -147,6 +151,10 @@ impl Training {
         }
         players
     }
+}
+
+fn can_release(generation: &Generation) -> bool {
+    !generation.wants_replay && shards_of(generation).next().is_some()
 }
 
 /// The shards that a generation still has.

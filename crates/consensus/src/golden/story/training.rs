@@ -193,6 +193,15 @@ impl Story {
         self.forked_training();
     }
 
+    /// It needs format 12.
+    pub(super) fn released_games(&mut self) {
+        let version = self.machine.trainings()[&"fork".parse().unwrap()].version;
+        self.steer(
+            "fork",
+            TrainingChange::Step { version, generation: 1, step: TrainingStep::Release },
+        );
+    }
+
     /// All its commands need format 11.
     fn forked_training(&mut self) {
         let TrainingChange::Start { queue, mut spec, owner } = start() else { panic!("a start") };

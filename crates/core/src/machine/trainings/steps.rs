@@ -81,6 +81,10 @@ impl Machine {
             TrainingStep::Matched(drawn) => {
                 self.generation(id, number)?.opponents.clone_from(drawn)
             }
+            TrainingStep::Release => {
+                self.generation(id, number)?;
+                self.training(id)?.release_games_before(number);
+            }
             TrainingStep::End => self.set_training_state(id, TrainingState::Complete)?,
         }
         Ok(())

@@ -5,13 +5,14 @@ use alloc::format;
 use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
 
-use super::{Planner, results};
+use super::{Planner, Ruling, results};
+use crate::command::FORMAT_12;
 use crate::data::{BlobId, DataWord};
 use crate::limits;
 use crate::time::Moment;
 use crate::training::{
     Generation, Initial, Lesson, Played, Stage, Training, TrainingChange, TrainingStep, UNCHANGED,
-    decimal,
+    WindowSpec, decimal,
 };
 
 /// A training whose manifest has no digest yet.
@@ -67,28 +68,33 @@ impl Syllabus {
 }
 
 impl Planner<'_> {
-    /// The window and the parent of a model; `None` while a lost shard of the window is played again.
-    pub(super) fn syllabus(&self, number: u32) -> Option<Syllabus> {
-        let spec = self.training.spec_of(Stage::Train, number);
+    /// The generations up to this one whose games may be learnt.
+    fn games_until(
+        &self,
+        number: u32,
+    ) -> impl DoubleEndedIterator<Item = (u32, &Generation, &Played)> {
+        let numbered = self.training.numbered();
+        let usable =
+            numbered.filter(move |(older, generation)| *older <= number && !generation.is_excluded);
+        usable.filter_map(|(older, generation)| {
+            Some((older, generation, generation.played.as_ref()?))
+        })
+    }
+
+    fn positions_between(&self, first: u32, last: u32) -> u64 {
+        let games = self.games_until(last).filter(|(number, ..)| *number >= first);
+        games.map(|(.., played)| played.positions).fold(0, u64::saturating_add)
+    }
+
+    /// The oldest generation in the window of a model, and the window's positions.
+    fn window(&self, number: u32, spec: &WindowSpec) -> (u32, u64) {
         let first_new = first_unlearnt(self.training.learnt());
-        let games = || {
-            let usable = self
-                .training
-                .numbered()
-                .filter(|(it, generation)| *it <= number && !generation.is_excluded);
-            usable.filter_map(|(number, it)| Some((number, it, it.played.as_ref()?)))
-        };
-        let since = |first: u32| {
-            games()
-                .filter(|(it, ..)| *it >= first)
-                .map(|(.., it)| it.positions)
-                .fold(0, u64::saturating_add)
-        };
-        let wanted = spec.window.positions(since(0));
+        let wanted = spec.positions(self.positions_between(0, number));
         let mut positions = 0_u64;
         let mut shards = 0;
         let mut oldest = number;
-        for (older, _, played) in games().rev().take_while(|(.., played)| !played.shards.is_empty())
+        let newest_first = self.games_until(number).rev();
+        for (older, _, played) in newest_first.take_while(|(.., played)| !played.shards.is_empty())
         {
             shards += played.shards.len();
             if older >= first_new || positions < wanted && shards <= limits::WINDOW_SHARDS_MAX {
@@ -96,13 +102,46 @@ impl Planner<'_> {
                 oldest = older;
             }
         }
-        let [manifest, details] = self.list(games().filter(|(it, ..)| *it >= oldest))?;
+        (oldest, positions)
+    }
+
+    /// Lets a smaller window count at once if the catalog is nearly full. Otherwise it would wait for the next training, which
+    /// needs new blobs. With room to spare it does wait, so that a mistaken update can be taken back.
+    pub(super) fn release(&self) -> Option<Ruling> {
+        let training = self.training;
+        let window = &training.spec.window;
+        let is_updated =
+            training.revisions.iter().any(|revision| revision.replaced.window != *window);
+        if !self.is_short_of_blobs || !is_updated || self.format < FORMAT_12 {
+            return None;
+        }
+        let next = (training.settled + 1).min(training.next_generation().checked_sub(1)?);
+        let (mut oldest, _) = self.window(next, window);
+        // A training that has begun keeps its games.
+        for (number, generation) in training.numbered().skip(training.settled as usize) {
+            if let Some(lesson) = generation.lesson
+                && self.run_of(Stage::Train, number).is_some_and(|run| run.ended.is_none())
+            {
+                oldest = oldest.min(lesson.oldest);
+            }
+        }
+        training.keeps_games_before(oldest).then_some(Ruling::Record(oldest, TrainingStep::Release))
+    }
+
+    /// The window and the parent of a model; `None` while a lost shard of the window is played again.
+    pub(super) fn syllabus(&self, number: u32) -> Option<Syllabus> {
+        let spec = self.training.spec_of(Stage::Train, number);
+        let first_new = first_unlearnt(self.training.learnt());
+        let (oldest, positions) = self.window(number, &spec.window);
+        let [manifest, details] =
+            self.list(self.games_until(number).filter(|(it, ..)| *it >= oldest))?;
         let pace =
             spec.react.pace.map_or(UNCHANGED, |_| self.training.last_review().1.pace.reuse_milli());
         let reuse = u64::from(spec.reuse_milli) * u64::from(pace);
         let first = self.retrained().map_or(first_new, first_unlearnt).max(oldest);
         // A forked model has learnt the games that came with it.
-        let new = since(first.max((spec.initial == Initial::Forked).into()));
+        let new =
+            self.positions_between(first.max((spec.initial == Initial::Forked).into()), number);
         let samples = new.saturating_mul(reuse / u64::from(UNCHANGED)).div_ceil(UNCHANGED.into());
         let parent = self.parent(spec.restart_after)?;
         Some(Syllabus {

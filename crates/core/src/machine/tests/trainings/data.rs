@@ -1,6 +1,8 @@
 //! The data that a Training needs and keeps.
 
 use super::*;
+use crate::limit_usage::ClusterLimit;
+use crate::training::Stage;
 
 #[test]
 fn specs_that_would_fill_the_catalog_or_the_memory_are_refused() {
@@ -69,4 +71,100 @@ fn a_run_with_unknown_data_is_refused() {
             (crate::command::FORMAT_WITH_TRAINING, is_taken)
         );
     }
+}
+
+/// A complete Training with 40 generations in its window, in a catalog that is full but for `room`.
+fn in_full_catalog(room: usize) -> Loop {
+    let window = WindowSpec { positions_min: 90_000, positions_max: 90_000 };
+    let spec = TrainingSpec { window, gate: None, rating_pairs: 0, ..spec(Order::Lockstep(0), 40) };
+    let mut world = Loop::new(spec, 3);
+    world.rest();
+    world.clean_up();
+    world.bench.machine.bounds.catalog.blobs = world.bench.machine.catalog().blobs().len() + room;
+    world
+}
+
+impl Loop {
+    /// Returns the number of blobs that are forgotten.
+    fn clean_up(&mut self) -> usize {
+        let before = self.bench.machine.catalog().blobs().len();
+        self.bench.now += limits::BLOB_GRACE.0 + 1;
+        for change in self.bench.machine.freeze().clean_up(Moment(self.bench.now)).changes {
+            self.bench.apply(Command::ChangeData(change)).unwrap();
+        }
+        before - self.bench.machine.catalog().blobs().len()
+    }
+
+    fn shrink_window(&mut self) {
+        self.update(|spec| spec.window = WindowSpec { positions_min: 600, positions_max: 600 })
+            .unwrap();
+    }
+
+    fn kept_generations(&self) -> usize {
+        let kept = each(self.training(), |generation| {
+            generation.played.as_ref().is_some_and(|played| !played.shards.is_empty())
+        });
+        kept.into_iter().filter(|is_kept| *is_kept).count()
+    }
+}
+
+#[test]
+fn a_full_catalog_stops_a_training_with_a_reason_and_a_smaller_window_lets_it_go_on() {
+    let mut world = in_full_catalog(0);
+    let count = world.bench.machine.catalog().blobs().len() as u64;
+    let [near] = &world.bench.machine.near_limits()[..] else { panic!("one limit") };
+    assert!(near.limit == ClusterLimit::Blobs && near.is_reached() && near.users.is_empty());
+    let users = world.bench.machine.freeze().largest_users(ClusterLimit::Blobs);
+    assert_eq!(users, [("Training t".to_owned(), count)]);
+
+    world.change(TrainingChange::Resume { generations: Some(42) }).unwrap();
+    assert_eq!(world.rest().settled, 40);
+    assert!(world.why().contains("t.g41.play cannot begin: data has no room"), "{}", world.why());
+    assert_eq!(world.clean_up(), 0);
+
+    world.shrink_window();
+    world.rest();
+    assert_eq!(world.kept_generations(), 2);
+    // The runs of the recent generations keep their shards.
+    assert_eq!(world.clean_up(), 3 * (40 - limits::GENERATIONS_RECENT as usize));
+    assert_eq!(world.rest().settled, 42);
+}
+
+#[test]
+fn a_smaller_window_counts_at_once_only_in_a_nearly_full_catalog() {
+    for (room, is_updated, kept) in [(10, true, 2), (10, false, 40), (9_000, true, 40)] {
+        let mut world = in_full_catalog(room);
+        world.change(TrainingChange::Resume { generations: Some(42) }).unwrap();
+        world.change(TrainingChange::Pause).unwrap();
+        if is_updated {
+            world.shrink_window();
+        }
+        world.rest();
+        assert_eq!(world.kept_generations(), kept, "{room} {is_updated}");
+    }
+}
+
+#[test]
+fn a_training_that_has_begun_keeps_its_window() {
+    let mut world = in_full_catalog(10);
+    world.change(TrainingChange::Resume { generations: Some(42) }).unwrap();
+    world.until(|training| training.has_run(Stage::Train, 41));
+    world.shrink_window();
+    while world.plan() {}
+    assert_eq!(world.kept_generations(), 41);
+}
+
+#[test]
+fn failed_runs_are_tried_again_as_soon_as_a_full_catalog_has_room() {
+    let mut world = in_full_catalog(20);
+    world.broken = "g41.play";
+    world.change(TrainingChange::Resume { generations: Some(41) }).unwrap();
+    world.bench.now += 1;
+    world.rest();
+    world.broken = "none";
+    while !world.bench.machine.near_limits()[0].is_reached() {
+        world.hold(hash(&world.bench.index.to_string()));
+    }
+    assert!(world.clean_up() > 0);
+    assert_eq!(world.rest().settled, 41);
 }
