@@ -373,6 +373,7 @@ impl Base {
             claims,
             locks: LockWaits::new(chance),
             obstacles: watch::Sender::default(),
+            step_problems: watch::Sender::default(),
             learned_claimers: watch::Sender::default(),
             waits: Semaphore::new(config.waits_max),
             wait_shares: Shares::new("waiting requests", config.waits_max / 2),

@@ -220,7 +220,12 @@ pub(super) async fn keep(
             app.port.data.keep_disk_and_catalog_equal(),
             app.port.data.follow_other_copies(),
             leader::stay_reachable(replica, &app.port.peers),
-            leader::keep_data_and_loops(replica, &app.port.data, &app.port.archiver)
+            leader::keep_data_and_loops(
+                replica,
+                &app.port.data,
+                &app.port.archiver,
+                &app.requests.step_problems
+            )
         )
     };
     let duties = async {

@@ -42,6 +42,9 @@ use self::lock::LockWaits;
 use self::session::SessionSlot;
 use crate::requests::metrics::Metrics;
 
+/// The errors of the leader's last tries, by Training or Optimization.
+pub type StepProblems = watch::Sender<BTreeMap<RunId, String>>;
+
 /// Carries requests out on this agent.
 pub struct Requests {
     pub node_id: NodeId,
@@ -66,6 +69,8 @@ pub struct Requests {
     pub computing: Arc<tokio::sync::Mutex<()>>,
     /// The obstacles of pools by their names, as the controller has last told them to this agent.
     pub obstacles: watch::Sender<Arc<BTreeMap<String, Obstacle>>>,
+    /// On the leader: why the next step of a Training or an Optimization has failed.
+    pub step_problems: StepProblems,
     /// On a follower: the claimers as the leader has last told them, for pages.
     pub learned_claimers: watch::Sender<Arc<[Claimer]>>,
     /// Places for requests that wait.
@@ -93,6 +98,14 @@ impl Requests {
         aside(move || (work(), drop(turn)).0)
             .await
             .map_err(|error| Failure::internal(error.to_string()))
+    }
+
+    /// A sentence, if the leader cannot take the next step of this Training or Optimization.
+    pub fn step_problem(&self, id: &RunId) -> Option<String> {
+        self.step_problems
+            .borrow()
+            .get(id)
+            .map(|problem| format!("the next step cannot begin: {problem}"))
     }
 
     /// The replica here. A client has none; its requests were forwarded before they came this far.

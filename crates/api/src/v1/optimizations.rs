@@ -53,6 +53,7 @@ pub(crate) fn status(requests: &Requests, id: &RunId) -> Result<OptimizationStat
         Ok::<_, Failure>((why, run, it))
     });
     let (why, run, it) = seen??;
+    let why = requests.step_problem(id).or(why);
     let summary = convert::optimization::summary(&it);
     let parameters = convert::optimization::parameters(&it);
     Ok(OptimizationStatus { summary, why, run, forfeits: it.search.forfeits, parameters })

@@ -339,7 +339,7 @@ pub(crate) fn status(
 ) -> Result<RunStatus, Failure> {
     let found = statuses(requests, machine, machine.run(id).into_iter()).pop();
     let of_loop = || {
-        convert::loops::status(machine, id, machine.now(), |runs| {
+        convert::loops::status(machine, id, machine.now(), requests.step_problem(id), |runs| {
             statuses(requests, machine, runs.into_iter())
         })
     };

@@ -121,6 +121,7 @@ pub(crate) async fn status(
             training,
         ))
     })??;
+    let why = requests.step_problem(id).into_iter().chain(why).collect();
     // The fit of a thousand champions takes a second.
     requests
         .compute(move || TrainingStatus {

@@ -30,6 +30,8 @@ use ringrift_net::gossip::Gossip;
 use ringrift_net::relay::Relay;
 use tokio_util::sync::CancellationToken;
 
+use crate::requests::StepProblems;
+
 /// Does the leader's duties until `stop` is cancelled.
 pub fn run(
     consensus: Consensus,
@@ -67,13 +69,14 @@ pub fn keep_data_and_loops<'a>(
     consensus: Option<&'a Consensus>,
     data: &'a Data,
     archiver: &'a Archiver,
+    step_problems: &'a StepProblems,
 ) -> BoxFuture<'a, ()> {
     Box::pin(async move {
         if let Some(consensus) = consensus {
             tokio::join!(
                 ringrift_blobs::leader::run(consensus, data, archiver),
                 limits::watch(consensus, data.node_id()),
-                loops::step(consensus, data)
+                loops::step(consensus, data, step_problems)
             );
         }
     })

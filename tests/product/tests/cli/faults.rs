@@ -87,10 +87,13 @@ async fn a_leader_that_cannot_store_a_manifest_says_so_and_goes_on_when_it_can()
         (&told[0]["kind"], &told[1]["data"]["status"]),
         (&json!("step_failed"), &json!("failing"))
     );
+    let shown = async || text(&ringrift(&agent, &["training", "show", "t"]).await);
+    assert!(shown().await.contains("the next step cannot begin: "), "{}", shown().await);
     std::fs::remove_file(&blobs).unwrap();
     std::fs::rename(aside, blobs).unwrap();
     assert_eq!(events(&cluster, "DAEMON_STATUS_CHANGED", 2).await[1]["data"]["status"], "running");
     events(&cluster, "TRAINING_STARTED", 1).await;
+    assert!(!shown().await.contains("cannot begin"));
     cluster.stop().await;
 }
 

@@ -13,6 +13,8 @@ use ringrift_core::id::RunId;
 use ringrift_core::plan::optimization::OptimizationPlan;
 use ringrift_core::plan::training::Move;
 
+use crate::requests::StepProblems;
+
 /// The end of a run is an event, and wakes the planners at once. Their rules about time are looked at this often.
 const LOOK_PERIOD: Duration = Duration::from_secs(1);
 /// The shortest pause of idle planners, however many events come.
@@ -24,10 +26,17 @@ enum Loop {
     Optimization(RunId),
 }
 
+impl Loop {
+    const fn id(&self) -> &RunId {
+        let (Self::Training(id) | Self::Optimization(id)) = self;
+        id
+    }
+}
+
 /// Steps all loops while this agent leads. Returns when consensus has stopped.
-pub(super) async fn step(consensus: &Consensus, data: &Data) {
+pub(super) async fn step(consensus: &Consensus, data: &Data, shared: &StepProblems) {
     let mut events = consensus.last_event();
-    let mut problems = BTreeMap::new();
+    let mut problems = BTreeMap::<RunId, String>::new();
     let mut health = DutyHealth::new(Duty::Planner);
     while leads(consensus).await {
         events.borrow_and_update();
@@ -37,32 +46,36 @@ pub(super) async fn step(consensus: &Consensus, data: &Data) {
                 .chain(machine.optimizations().keys().cloned().map(Loop::Optimization))
                 .collect()
         });
-        problems.retain(|it, _| loops.contains(it));
+        problems.retain(|id, _| loops.iter().any(|known| known.id() == id));
         let mut has_moved = false;
         for it in &loops {
             match one_step(consensus, data, it).await {
                 Ok(moved) => {
-                    problems.remove(it);
+                    problems.remove(it.id());
                     has_moved |= moved;
                 }
-                Err(problem) if problems.get(it) == Some(&problem) => {}
+                Err(problem) if problems.get(it.id()) == Some(&problem) => {}
                 Err(problem) => {
                     tracing::warn!(of = ?it, problem, "cannot take the next step; trying again");
-                    let (Loop::Training(of) | Loop::Optimization(of)) = it.clone();
+                    let of = it.id().clone();
                     // The text of a problem may change with each try.
-                    if problems.insert(it.clone(), problem.clone()).is_none() {
+                    if problems.insert(of.clone(), problem.clone()).is_none() {
                         let incident = Incident::StepFailed { of, error: clipped(&problem) };
                         record_incident(consensus, data.node_id(), incident).await;
                     }
                 }
             }
         }
+        shared.send_replace(problems.clone());
         let problem = problems.values().next().map(String::as_str);
         health.update(consensus, data.node_id(), problem).await;
         if !has_moved {
             tokio::time::sleep(PAUSE_MIN).await;
             let patience = if loops.is_empty() { Duration::MAX } else { LOOK_PERIOD };
             let _is_due = tokio::time::timeout(patience, events.changed()).await;
+        }
+        if !consensus.leadership().borrow().is_leader {
+            shared.send_replace(BTreeMap::new());
         }
     }
 }

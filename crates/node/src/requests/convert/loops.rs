@@ -88,6 +88,7 @@ pub fn status<'a>(
     machine: &'a Machine,
     id: &RunId,
     now: Moment,
+    step_problem: Option<String>,
     statuses: impl FnOnce(Vec<&'a Run>) -> Vec<RunStatus>,
 ) -> Option<RunStatus> {
     let (mut status, runs, trouble) = match machine.trainings().get(id) {
@@ -134,7 +135,7 @@ pub fn status<'a>(
         status.waits = run.waits.clone();
         status.pool = run.pool.clone();
     }
-    if let Some(trouble) = trouble {
+    if let Some(trouble) = trouble.or(step_problem) {
         status.reason = Some(RunFailure::NeedsAttention);
         status.message = trouble;
     }
