@@ -98,6 +98,53 @@ async fn a_leader_that_cannot_store_a_manifest_says_so_and_goes_on_when_it_can()
 }
 
 #[tokio::test]
+async fn a_limit_that_is_near_is_shown_with_its_users_but_not_to_strangers() {
+    let dir = tempfile::tempdir().unwrap();
+    let (mut cluster, agent) = one_agent(dir.path()).await;
+    let client = cluster.client().unwrap();
+    assert!(ringrift(&agent, &["queues", "set", "hungry"]).await.status.success());
+    let add_kinds = async |numbers: std::ops::Range<u32>| {
+        for first in numbers.clone().step_by(1_000) {
+            let item = |number| json!({ "work_type": format!("kind{number}"), "queue": "hungry" });
+            let items = Vec::from_iter((first..numbers.end.min(first + 1_000)).map(item));
+            client.post::<_, Value>("/work/add_batch", &json!({ "items": items })).await.unwrap();
+        }
+    };
+    let status = async || text(&ringrift(&agent, &["status"]).await);
+    add_kinds(0..3_276).await;
+    assert!(!status().await.contains("a limit"));
+
+    add_kinds(3_276..3_277).await;
+    let figures = "the cluster has 3277 of at most 4096 kinds of unfinished work (80 %)";
+    let named = format!("{figures}; the largest user is queue hungry (3277)");
+    let doctor = ringrift(&agent, &["doctor", "--no-tasks"]).await;
+    assert!(doctor.status.success(), "{doctor:?}");
+    let event = events(&cluster, "limit_near", 1).await.remove(0);
+    assert_eq!(event["severity"], "warning");
+    for shown in [status().await, text(&doctor), event.to_string()] {
+        assert!(shown.contains(&named) && shown.contains("ringrift cancel"), "{shown}");
+    }
+    let fetch = async |path: &str, header: &str| {
+        let url = format!("http://{agent}{path}");
+        let flags = ["-sS", "--noproxy", "*", "-H", header, &url];
+        text(&tokio::process::Command::new("curl").args(flags).output().await.unwrap())
+    };
+    assert!(fetch("/dashboard", &format!("X-RingRift-Auth: {SECRET}")).await.contains(&named));
+    for path in ["/status", "/dashboard"] {
+        let shown = fetch(path, "X-Stranger: yes").await;
+        assert!(shown.contains(figures) && !shown.contains("hungry"), "{shown}");
+    }
+    assert!(!fetch("/cluster/limits", "X-Stranger: yes").await.contains("hungry"));
+
+    add_kinds(3_277..4_096).await;
+    assert_eq!(events(&cluster, "limit_near", 2).await[1]["severity"], "error");
+    assert!(status().await.contains("a limit is reached"));
+    assert!(ringrift(&agent, &["cancel", "w1"]).await.status.success());
+    add_kinds(4_096..4_097).await;
+    cluster.stop().await;
+}
+
+#[tokio::test]
 async fn a_submission_names_the_full_disk_at_once() {
     let dir = tempfile::tempdir().unwrap();
     let (mut cluster, agent) = one_agent_with(dir.path(), 1, &["--disk-limit=1".to_owned()]).await;
