@@ -194,6 +194,38 @@ async fn a_backup_lists_the_blobs_once_and_reads_no_manifest() {
 }
 
 #[tokio::test]
+async fn backups_take_turns_at_a_large_store_and_list_at_most_20_000_objects_each() {
+    let dir = tempfile::tempdir().unwrap();
+    let node = StoreNode::start(dir.path(), "a", "", "").await;
+    node.put_named("model", b"weights").await;
+    let cluster = node.run("cluster members --json").await;
+    let cluster = serde_json::from_str::<Value>(&cluster).unwrap()["cluster_id"].take();
+    let cluster = cluster.as_str().unwrap();
+    node.program.kill().await.unwrap();
+    let key = |number: u32| format!("lab/{cluster}/blobs/{:04x}{}\n", number * 2, "0".repeat(60));
+    fs::write(dir.path().join("keys"), String::from_iter((0..30_000).map(key))).unwrap();
+    let store = FaultyStore::start(dir.path(), "").await;
+    // The leftovers stay, so that the store stays large.
+    store.fail("403 delete .*/blobs/");
+    let node = store.agent("a", "").await;
+    let listed = || {
+        let log = fs::read_to_string(&store.program.log).unwrap();
+        let counts =
+            log.lines().filter_map(|line| line.strip_prefix("listed ")?.parse::<u32>().ok());
+        counts.sum::<u32>()
+    };
+    node.run("cluster backup --store").await;
+    for _ in 0..4 {
+        let before = listed();
+        node.run("cluster backup --store").await;
+        assert!((9_000..=20_000).contains(&(listed() - before)), "{}", listed() - before);
+    }
+    for number in [0, 12_345, 29_999] {
+        store.gets(1, "403 delete", key(number).trim()).await;
+    }
+}
+
+#[tokio::test]
 async fn a_backup_replaces_objects_that_have_vanished_or_shrunk() {
     let dir = tempfile::tempdir().unwrap();
     let node = StoreNode::start(dir.path(), "a", "RINGRIFT_STORE=bucket", "").await;

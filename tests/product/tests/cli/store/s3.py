@@ -1,11 +1,14 @@
 """An S3 server on loopback with one bucket, in memory. It prints its port, and `STATUS KIND KEY` for each request.
+It also prints `listed OBJECTS` for each page of a listing, and `bytes RECEIVED SENT` for the bodies of each request.
 
+It begins with an object of one byte for each line of the file `keys`, if that exists.
 Each line of the file `faults` has a status, and a pattern for the `KIND KEY` of the requests that get it.
 usage: s3.py [CERTIFICATE KEY]
 """
 
 from __future__ import annotations
 
+import bisect
 import re
 import ssl
 import sys
@@ -15,7 +18,9 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from urllib.parse import parse_qsl, unquote, urlsplit
 
-OBJECTS: dict[str, bytes] = {}
+PAGE_KEYS = 1_000
+KEYS = sorted(Path("keys").read_text().split()) if Path("keys").exists() else []
+OBJECTS = dict.fromkeys(KEYS, b"x")
 UPLOADS: dict[str, dict[int, bytes]] = {}
 LOCK = threading.Lock()
 
@@ -29,19 +34,34 @@ def status_of(kind: str, key: str) -> int:
     return status
 
 
-def listing(prefix: str, has_delimiter: bool) -> str:
-    keys = sorted(key for key in OBJECTS if key.startswith(prefix))
-    if has_delimiter:
-        folders = {match[0] for key in keys if (match := re.match(f"{re.escape(prefix)}[^/]+/", key))}
+def listing(query: dict[str, str]) -> str:
+    prefix = query.get("prefix", "")
+    if "delimiter" in query:
+        folders = {match[0] for key in KEYS if (match := re.match(f"{re.escape(prefix)}[^/]+/", key))}
         return "".join(f"<CommonPrefixes><Prefix>{folder}</Prefix></CommonPrefixes>" for folder in sorted(folders))
-    time = "<LastModified>2026-01-01T00:00:00Z</LastModified>"
-    return "".join(f"<Contents><Key>{key}</Key><Size>{len(OBJECTS[key])}</Size>{time}</Contents>" for key in keys)
+    after = query.get("continuation-token") or query.get("start-after", "")
+    first = max(bisect.bisect_left(KEYS, prefix), bisect.bisect_right(KEYS, after))
+    keys = [key for key in KEYS[first : first + PAGE_KEYS + 1] if key.startswith(prefix)]
+    page = keys[:PAGE_KEYS]
+    print("listed", len(page), flush=True)
+    facts = f'<LastModified>2026-01-01T00:00:00.000Z</LastModified><ETag>"{32 * "1"}"</ETag><StorageClass>STANDARD</StorageClass>'
+    rows = "".join(f"<Contents><Key>{key}</Key><Size>{len(OBJECTS[key])}</Size>{facts}</Contents>" for key in page)
+    if len(keys) > PAGE_KEYS:
+        rows += f"<IsTruncated>true</IsTruncated><NextContinuationToken>{page[-1]}</NextContinuationToken>"
+    return rows
+
+
+def put(key: str, content: bytes) -> None:
+    if key not in OBJECTS:
+        bisect.insort(KEYS, key)
+    OBJECTS[key] = content
 
 
 def delete(key: str) -> str:
     if status_of("delete", key) != 200:
         return f"<Error><Key>{key}</Key><Code>AccessDenied</Code><Message>refused</Message></Error>"
-    OBJECTS.pop(key, None)
+    if OBJECTS.pop(key, None) is not None:
+        del KEYS[bisect.bisect_left(KEYS, key)]
     return f"<Deleted><Key>{key}</Key></Deleted>"
 
 
@@ -66,7 +86,7 @@ def answer(method: str, key: str, query: dict[str, str], body: bytes, source: st
     if status != 200:
         return status, "<Error><Code>Refused</Code></Error>"
     if kind == "list":
-        return 200, f"<ListBucketResult>{listing(query.get('prefix', ''), 'delimiter' in query)}</ListBucketResult>"
+        return 200, f"<ListBucketResult>{listing(query)}</ListBucketResult>"
     if kind in ("get", "head"):
         return 200, OBJECTS[key]
     if kind == "begin":
@@ -74,11 +94,11 @@ def answer(method: str, key: str, query: dict[str, str], body: bytes, source: st
         UPLOADS[upload] = {}
         return 200, f"<Result><UploadId>{upload}</UploadId></Result>"
     if kind == "complete":
-        OBJECTS[key] = b"".join(part for _, part in sorted(UPLOADS.pop(query["uploadId"]).items()))
+        put(key, b"".join(part for _, part in sorted(UPLOADS.pop(query["uploadId"]).items())))
     elif kind == "abort":
         UPLOADS.pop(query["uploadId"], None)
     elif kind in ("put", "copy"):
-        OBJECTS[key] = OBJECTS[source] if source else body
+        put(key, OBJECTS[source] if source else body)
     else:
         UPLOADS.get(query["uploadId"], {})[int(query["partNumber"])] = body
     return 200, '<Result><ETag>"1"</ETag></Result>'
@@ -99,7 +119,8 @@ class Handler(BaseHTTPRequestHandler):
         source = key_of(self.headers.get("x-amz-copy-source", ""))
         with LOCK:
             status, reply = answer(self.command, key_of(url.path), query, body, source)
-        content = reply.encode() if isinstance(reply, str) else reply
+            content = reply.encode() if isinstance(reply, str) else reply
+            print("bytes", len(body), 0 if self.command == "HEAD" else len(content), flush=True)
         self.send_response_only(status)
         self.send_header("content-length", str(len(content)))
         self.send_header("etag", '"1"')
