@@ -5,6 +5,7 @@ mod rival;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, anyhow, bail};
@@ -178,8 +179,11 @@ impl Archive<'_> {
             }
             anyhow::Ok(id)
         };
-        let uploads =
-            futures::stream::iter(round.uploads.clone()).map(one).buffer_unordered(UPLOADS_MAX);
+        // No upload begins while the store itself is away. Those on their way go on, so that their parts are not sent again.
+        let is_away = AtomicBool::new(false);
+        let open =
+            round.uploads.clone().into_iter().take_while(|_| !is_away.load(Ordering::Relaxed));
+        let uploads = futures::stream::iter(open).map(one).buffer_unordered(UPLOADS_MAX);
         let mut batches = uploads.ready_chunks(UPLOADS_PER_ENTRY);
         let mut outcome = Ok(());
         while let Some(results) = batches.next().await {
@@ -187,9 +191,11 @@ impl Archive<'_> {
             self.record(done, true).await?;
             for result in results {
                 let Err(error) = result else { continue };
-                if !error.is::<DataError>() {
-                    // The rest is pointless if the store itself is away.
-                    self.bucket.backups(&self.cluster).await?;
+                if is_away.load(Ordering::Relaxed) {
+                    continue;
+                }
+                if !error.is::<DataError>() && self.bucket.backups(&self.cluster).await.is_err() {
+                    is_away.store(true, Ordering::Relaxed);
                 }
                 outcome = Err(error.context("cannot upload a blob"));
             }

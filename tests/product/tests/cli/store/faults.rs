@@ -106,6 +106,26 @@ async fn an_outage_is_reported_while_a_part_is_tried_and_the_upload_goes_on() {
 }
 
 #[tokio::test]
+async fn a_small_upload_that_fails_in_an_outage_does_not_restart_a_large_one() {
+    let dir = tempfile::tempdir().unwrap();
+    let store = FaultyStore::start(dir.path(), "").await;
+    let node = store.agent("a", "").await;
+    node.run("cluster backup --store").await;
+    store.fail("403 begin|put .*/blobs/");
+    node.put_named("model", &large()).await;
+    let small = node.put_named("notes", b"small").await;
+    store.gets(1, "403 put", &small).await;
+    store.fail("503 part2\n503 put .*/blobs/");
+    store.gets(1, "503 put", &small).await;
+    store.fail("503 part2|put|list");
+    store.gets(1, "503 part2", "").await;
+    node.shows("status", "503 Service Unavailable").await;
+    store.fail("");
+    store.gets(1, "200 complete", "").await;
+    assert_eq!(store.count("200 part1", ""), 1);
+}
+
+#[tokio::test]
 async fn an_abandoned_upload_is_aborted_once_the_store_replies() {
     let dir = tempfile::tempdir().unwrap();
     let store = FaultyStore::start(dir.path(), "").await;
