@@ -5,6 +5,7 @@
 mod archive;
 mod problems;
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -16,7 +17,7 @@ use ringrift_cluster::blobs::risk;
 use ringrift_consensus::duty::{DutyHealth, clipped, leads};
 use ringrift_consensus::{BackupError, Consensus};
 use ringrift_core::command::{Command, FORMAT_10};
-use ringrift_core::data::{Catalog, DataChange};
+use ringrift_core::data::{BlobId, Catalog, DataChange};
 use ringrift_core::event::Duty;
 use ringrift_core::machine::Machine;
 use ringrift_core::time::Moment;
@@ -215,8 +216,16 @@ impl Archiver {
     /// Runs beside the steps, since one of them may last for minutes.
     async fn report(&self, consensus: &Consensus, data: &Data) {
         let mut health = DutyHealth::new(Duty::Archiver);
+        let mut reported = BTreeSet::new();
         loop {
             tokio::time::sleep(PAUSE).await;
+            let mut concerns = self.problems.concerns();
+            concerns.extend(self.outage().map(|_| Concern::Progress));
+            // A problem that lasts must not hide the next one.
+            if !concerns.is_subset(&reported) {
+                health = DutyHealth::new(Duty::Archiver);
+            }
+            reported = concerns;
             let problem = self.problem();
             match (&problem, health.is_failing()) {
                 (Some(error), false) => {
@@ -253,6 +262,8 @@ impl Archiver {
         } else {
             // Nodes may have uploaded anywhere while there was no leader, and the store may be another one.
             archive.reconcile(Listing::whole(), memory).await?;
+            // This finds again the backups that the last leader could not delete.
+            self.clean_up(&archive, Vec::new(), memory).await;
             let age =
                 last.map_or(period, |at| Duration::from_millis(self.clock.wall().since(at).0));
             schedule.insert(Schedule {
@@ -296,26 +307,21 @@ impl Archiver {
             self.check_rights(&archive).await;
             self.last_backup.send_replace(Some(name));
             due.backup = now.saturating_add(period);
-            self.clean_up(&archive, listing, due, memory).await;
+            due.check = now + listing.pause();
+            self.clean_up(&archive, listing.objects.into_keys().collect(), memory).await;
         } else {
             if now >= due.check {
                 let listing = archive.check_slice(memory).await?;
-                self.clean_up(&archive, listing, due, memory).await;
+                due.check = now + listing.pause();
+                self.clean_up(&archive, listing.objects.into_keys().collect(), memory).await;
             }
             self.upload_if_due(&archive, due).await?;
         }
         Ok(())
     }
 
-    async fn clean_up(
-        &self,
-        archive: &Archive<'_>,
-        listing: Listing,
-        due: &mut Schedule,
-        memory: &mut Memory,
-    ) {
-        due.check = self.clock.monotonic() + listing.pause();
-        let cleaned = archive.clean_up(listing, self.settings.backups_kept, memory).await;
+    async fn clean_up(&self, archive: &Archive<'_>, listed: Vec<BlobId>, memory: &mut Memory) {
+        let cleaned = archive.clean_up(listed, self.settings.backups_kept, memory).await;
         self.problems.note(Concern::Deletion, cleaned.context("cannot delete expired objects"));
     }
 

@@ -275,10 +275,10 @@ impl Archive<'_> {
         bail!("the store lacks blobs that the backup needs")
     }
 
-    /// Deletes old backups, and the unneeded blobs of a listing. An object that cannot be deleted does not keep the others.
+    /// Deletes old backups, and the unneeded ones of the listed blobs. An object that cannot be deleted does not keep the others.
     pub(super) async fn clean_up(
         &self,
-        listing: Listing,
+        listed: Vec<BlobId>,
         backups_kept: usize,
         memory: &mut Memory,
     ) -> Result<()> {
@@ -286,7 +286,7 @@ impl Archive<'_> {
             return Ok(());
         }
         let mut outcome = self.bucket.expire(&self.cluster, backups_kept).await;
-        let forgotten = archiving::forgotten(&self.catalog(), listing.objects.into_keys());
+        let forgotten = archiving::forgotten(&self.catalog(), listed);
         let unneeded =
             self.bucket.unneeded(&self.cluster, forgotten, &mut memory.manifests).await?;
         for blobs in unneeded.chunks(limits::BATCH_ITEMS_MAX) {

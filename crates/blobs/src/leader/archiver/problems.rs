@@ -1,6 +1,6 @@
 //! The problems that the leader has with the store. Each stays until the same work has succeeded.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use anyhow::Result;
@@ -36,6 +36,10 @@ impl Problems {
 
     pub(super) fn of(&self, concern: Concern) -> Option<String> {
         self.lock().get(&concern).cloned()
+    }
+
+    pub(super) fn concerns(&self) -> BTreeSet<Concern> {
+        self.lock().keys().copied().collect()
     }
 
     pub(super) fn all(&self) -> Vec<String> {

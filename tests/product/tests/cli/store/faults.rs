@@ -87,6 +87,15 @@ async fn a_refused_deletion_stays_reported_and_keeps_no_other_object() {
     node.logs("not up to date").await;
     assert!(!node.log().contains("up to date again"), "{}", node.log());
 
+    store.fail(&format!("403 delete lab/{first}.json\n403 put .*/blobs/"));
+    node.put_named("model", b"weights").await;
+    node.shows("events", "cannot upload a blob").await;
+
+    store.fail(&format!("403 delete lab/{first}.json"));
+    node.program.kill().await.unwrap();
+    let node = store.agent("a", "--backups-kept 1").await;
+    node.shows("status", "cannot delete expired objects").await;
+
     store.fail("");
     node.run("cluster backup --store").await;
     node.logs("up to date again").await;
