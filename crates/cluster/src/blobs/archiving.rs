@@ -8,6 +8,7 @@ use alloc::vec::Vec;
 
 use ringrift_core::data::{BlobId, BlobSet, Catalog, DataChange};
 use ringrift_core::id::NodeId;
+use ringrift_core::limits;
 use ringrift_core::machine::Frozen;
 use ringrift_core::time::Moment;
 
@@ -101,6 +102,8 @@ pub fn foreign_backups(
     marked: Option<Moment>,
 ) -> BTreeSet<Moment> {
     let own = catalog.own_backups();
+    // Earlier announcements may have been forgotten.
+    let marked = marked.filter(|_| own.len() < limits::OWN_BACKUPS_MAX);
     let Some(first) = own.first().copied().into_iter().chain(marked).min() else {
         return BTreeSet::new();
     };
