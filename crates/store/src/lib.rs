@@ -272,6 +272,12 @@ fn explained(error: object_store::Error) -> io::Error {
     if let Some(cause) = cause.filter(|cause| !text.contains(cause)) {
         text = format!("{cause}: {text}");
     }
+    // `doctor` and a restore have no log for that warning.
+    if text.contains("certificate")
+        && let Err(problem) = transport::aws_bundle()
+    {
+        text = format!("{problem}: {text}");
+    }
     let kind = if is_outage(&error) { OUTAGE } else { io::Error::from(error).kind() };
     io::Error::new(kind, text.replace('\n', " "))
 }

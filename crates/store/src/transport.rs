@@ -35,16 +35,23 @@ pub(super) struct Connector {
 impl Connector {
     /// Also trusts the certificates in the file that `AWS_CA_BUNDLE` names, which the library ignores.
     pub(super) fn for_s3() -> Self {
-        let Some(path) = std::env::var_os("AWS_CA_BUNDLE").filter(|path| !path.is_empty()) else {
-            return Self::default();
-        };
         // The variable may be left over from other tools, and the usual roots may suffice.
-        let bundle = read_bundle(path.as_ref()).unwrap_or_else(|error| {
-            tracing::warn!(?path, %error, "ignoring AWS_CA_BUNDLE; name a file with certificates in PEM");
-            Vec::new()
-        });
-        Self { bundle }
+        Self {
+            bundle: aws_bundle()
+                .inspect_err(|problem| tracing::warn!("{problem}"))
+                .unwrap_or_default(),
+        }
     }
+}
+
+/// It is empty without the variable.
+pub(super) fn aws_bundle() -> Result<Vec<u8>, String> {
+    let Some(path) = std::env::var_os("AWS_CA_BUNDLE").filter(|path| !path.is_empty()) else {
+        return Ok(Vec::new());
+    };
+    read_bundle(path.as_ref()).map_err(|error| {
+        format!("AWS_CA_BUNDLE is ignored, since {} is of no use: {error}; name a file with certificates in PEM", path.display())
+    })
 }
 
 fn read_bundle(path: &std::path::Path) -> std::io::Result<Vec<u8>> {

@@ -165,6 +165,12 @@ async fn a_private_authority_is_trusted_through_aws_ca_bundle() {
     let ports = free_ports().unwrap();
     let mistaken = StoreNode::launch(dir.path(), "b", &trusting("key.pem"), "", ports);
     mistaken.logs("it has no certificate").await;
+    let flags = "doctor --local --no-tasks -- --data-dir data --listen 127.0.0.1:0 --swim-port 0 --raft-port 0";
+    let cli = Binaries::locate(None).unwrap().cli();
+    let doctor = isolated(dir.path(), "doctor", &trusting("mistyped.pem"), &cli, flags);
+    let printed = || fs::read_to_string(&doctor.log).unwrap();
+    until("doctor has ended", || printed().contains(" passed, ")).await;
+    assert!(printed().contains("AWS_CA_BUNDLE is ignored"), "{}", printed());
 }
 
 #[tokio::test]
