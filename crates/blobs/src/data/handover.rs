@@ -10,7 +10,7 @@ use std::sync::{MutexGuard, PoisonError};
 use futures::StreamExt as _;
 use futures::future::BoxFuture;
 use ringrift_cluster::blobs::handover::{
-    Confirmation, Handover, Keeper, LivingNode, Quorum, Surroundings,
+    CONFIRMATION_TTL, Confirmation, Handover, Keeper, LivingNode, Quorum, Surroundings,
 };
 use ringrift_cluster::blobs::last_seen::LastSeen;
 use ringrift_core::data::BlobId;
@@ -76,7 +76,15 @@ impl Data {
         voters: &'a BTreeSet<NodeId>,
         is_last: bool,
     ) -> BoxFuture<'a, Result<(), DataError>> {
-        Box::pin(self.make_pass(voters, is_last))
+        Box::pin(async move {
+            let begun = self.now();
+            self.make_pass(voters, is_last).await?;
+            // The first confirmations of a long pass are old by now. Another pass renews them, and has nothing to transfer.
+            if is_last && self.now() >= begun + CONFIRMATION_TTL {
+                self.make_pass(voters, is_last).await?;
+            }
+            Ok(())
+        })
     }
 
     async fn make_pass(&self, voters: &BTreeSet<NodeId>, is_last: bool) -> Result<(), DataError> {
