@@ -10,6 +10,7 @@ mod feeders;
 mod fetch;
 mod handover;
 mod last_seen;
+mod late_failures;
 mod objects;
 mod place;
 mod remote;
@@ -31,6 +32,7 @@ use std::{fmt, io};
 pub use archive::unpack_blobs;
 use blocks::{BLOB_BYTES_MAX, BLOCK_BYTES, Blocks, NewBlocks};
 use futures::future::BoxFuture;
+use late_failures::LateFailures;
 use place::Placing;
 pub use remote::RemoteData;
 use ring::digest::{Context, SHA256};
@@ -148,6 +150,7 @@ struct DataState {
     syncs: Arc<Semaphore>,
     reports: Arc<Semaphore>,
     sync_turns: BlobLocks,
+    late_failures: LateFailures,
     locks: BlobLocks,
     /// The disk has a copy that the catalog may lack.
     must_compare: Notify,
@@ -228,6 +231,7 @@ impl Data {
             syncs: Arc::new(Semaphore::new(SYNCS_MAX)),
             reports: Arc::new(Semaphore::new(REPORTS_MAX)),
             sync_turns: BlobLocks::default(),
+            late_failures: LateFailures::default(),
             locks: BlobLocks::default(),
             must_compare: Notify::new(),
             is_leaving: AtomicBool::new(false),

@@ -34,8 +34,15 @@ fn limit_for(bytes: u64) -> u8 {
 /// be measured.
 #[must_use]
 pub fn used(directory: &Path) -> u8 {
+    used_with(directory, 0)
+}
+
+/// The same after so many more bytes are written.
+#[must_use]
+pub fn used_with(directory: &Path, bytes: u64) -> u8 {
     let Ok(disk) = statvfs(directory) else { return 0 };
-    let space = percent(disk.f_blocks, disk.f_bfree, disk.f_bavail);
+    let blocks = (bytes / disk.f_frsize.max(1)).min(disk.f_bavail);
+    let space = percent(disk.f_blocks, disk.f_bfree.saturating_sub(blocks), disk.f_bavail - blocks);
     space.max(percent(disk.f_files, disk.f_ffree, disk.f_favail))
 }
 
@@ -66,6 +73,7 @@ mod tests {
     #[test]
     fn the_part_for_the_administrator_does_not_count_as_free() {
         assert!((1..=100).contains(&used(Path::new("/"))));
+        assert_eq!(used_with(Path::new("/"), u64::MAX), 100);
         assert_eq!(percent(100, 40, 30), 67);
         assert_eq!([percent(0, 0, 0), percent(5, 0, 0), percent(5, 5, 5)], [0, 100, 0]);
     }

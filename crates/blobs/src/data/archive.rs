@@ -110,7 +110,7 @@ impl Data {
     ) -> Result<(), DataError> {
         let bytes = self.record_of(id).await.ok().filter(|blob| blob.stored).ok_or(cause)?.bytes;
         let percent = self.0.disk_limit;
-        self.on_disk(move |store| store.check_room(bytes, percent)).await?;
+        self.on_disk(move |store| store.check_room_for_download(bytes, percent)).await?;
         let cause = match &self.0.bucket {
             Some(bucket) => {
                 match self.open_stored(bucket, id).and_then(|it| self.download(it, id)).await {

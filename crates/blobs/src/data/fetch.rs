@@ -21,6 +21,7 @@ use ringrift_system::disk;
 use ringrift_wire::data::{BlobStatus, Synced};
 use ringrift_wire::problem::{Code, Problem};
 use ringrift_worker::{Input, InputError, TaskData};
+use tokio::sync::oneshot;
 use tokio::time::timeout;
 use tokio_util::io::StreamReader;
 
@@ -315,22 +316,33 @@ impl Data {
     async fn copy_here(&self, id: BlobId, leaver: Option<Member>) -> Result<(), DataError> {
         // Callers ask again and again during a long copy. They wait here, so that each blob takes one place at most.
         let turn = self.0.sync_turns.take(id).await;
+        if let Some(error) = self.0.late_failures.take(id, self.now()) {
+            return Err(error);
+        }
         let place = Arc::clone(&self.0.syncs).try_acquire_owned();
         let place = place.map_err(|_full| {
             DataError::Unavailable("too many copies are on their way".to_owned())
         })?;
         let data = self.clone();
-        let copy = tokio::spawn(async move {
+        let (reply, replied) = oneshot::channel();
+        tokio::spawn(async move {
             let _held = (turn, place);
-            if let Some(leaver) = leaver {
-                return data.copy_from_leaver(id, leaver).await;
+            let outcome = match leaver {
+                Some(leaver) => data.copy_from_leaver(id, leaver).await,
+                None => data.copy_and_report(id).await,
+            };
+            if let Err(Err(error)) = reply.send(outcome) {
+                data.0.late_failures.add(id, error, data.now());
             }
-            // The catalog may not know a copy that was here before.
-            let was_here = data.0.store.bytes(id).is_some();
-            let is_wanted = data.copy_to_disk(id, PageCache::Free).await?;
-            if was_here || is_wanted { data.report(vec![id]).await } else { Ok(()) }
         });
-        copy.await.map_err(io::Error::other)?
+        replied.await.map_err(io::Error::other)?
+    }
+
+    async fn copy_and_report(&self, id: BlobId) -> Result<(), DataError> {
+        // The catalog may not know a copy that was here before.
+        let was_here = self.0.store.bytes(id).is_some();
+        let is_wanted = self.copy_to_disk(id, PageCache::Free).await?;
+        if was_here || is_wanted { self.report(vec![id]).await } else { Ok(()) }
     }
 }
 

@@ -95,6 +95,20 @@ impl Store {
         Err(io::Error::new(io::ErrorKind::StorageFull, text))
     }
 
+    /// Also refuses a download that would pass `percent` before its last block, and fail there.
+    pub(super) fn check_room_for_download(&self, bytes: u64, percent: u8) -> io::Result<()> {
+        self.check_room(bytes, percent)?;
+        let used = disk::used_with(&self.0, bytes.saturating_sub(BLOCK_BYTES));
+        if used <= percent {
+            return Ok(());
+        }
+        let text = format!(
+            "{bytes} bytes do not fit in {}: {used} % of at most {percent} % would be in use",
+            self.0.display()
+        );
+        Err(io::Error::new(io::ErrorKind::StorageFull, text))
+    }
+
     /// Whether [`Self::check_room`] refuses even an empty blob. A node without blobs gets no folders from this.
     pub(super) fn is_over(&self, percent: u8) -> bool {
         self.0.is_dir() && (disk::used(&self.0) > percent || disk::free(&self.0) < SPARE_BYTES)
@@ -330,6 +344,17 @@ fn is_older(path: &Path, age: Span, now: Moment) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_download_that_would_pass_the_limit_is_refused_before_it_begins() {
+        let root = tempfile::tempdir().unwrap();
+        let store = Store::new(root.path().to_owned());
+        let nearly_all = disk::free(root.path()) / 10 * 9;
+        let limit = disk::used(root.path()).midpoint(100);
+        store.check_room_for_download(BLOCK_BYTES, limit).unwrap();
+        let refusal = store.check_room_for_download(nearly_all, limit).unwrap_err();
+        assert_eq!(refusal.kind(), io::ErrorKind::StorageFull);
+    }
 
     #[test]
     fn a_second_try_keeps_the_good_blocks_and_only_a_whole_blob_has_a_name() {

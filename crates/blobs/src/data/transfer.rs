@@ -109,7 +109,10 @@ impl Data {
         let begun = self.on_disk(move |store| {
             let partial = store.partial(id.digits())?;
             let missing = partial.missing(&blocks);
-            store.check_room(missing.iter().map(|it| blocks.length(*it)).sum(), percent)?;
+            store.check_room_for_download(
+                missing.iter().map(|it| blocks.length(*it)).sum(),
+                percent,
+            )?;
             let missing = watch::Sender::new(BTreeSet::from_iter(missing));
             Ok(Arc::new(Download { blocks, partial, cache, missing, _only_writer }))
         });
