@@ -20,7 +20,7 @@ use tokio_util::io::{ReaderStream, StreamReader};
 
 use super::blocks::{BLOCK_BYTES, Blocks, NewBlocks};
 use super::store::{PageCache, Store};
-use super::{Data, DataError, Source};
+use super::{Data, DataError, SYNC_WAIT, Source};
 
 /// The default of 4 KiB would cost a write to the socket each.
 const PART_BUFFER_BYTES: usize = 256 * 1024;
@@ -131,7 +131,7 @@ impl Data {
         // The leader has credentials, so workers need none. A copy on its disk makes the transfer resumable. This is
         // also how it learns of a damaged object.
         let leader = self.other_leader().await?.ok_or(cause)?;
-        match self.ask_until_done(&leader, id, "sync").await {
+        match self.let_leader_fetch(&leader, id).await {
             Ok(()) => self.copy_from(id, vec![leader], PageCache::Keep).await,
             Err(maybe_full) => {
                 let content = self.stream_from(&leader, id).await.ok_or(maybe_full)?;
@@ -148,12 +148,30 @@ impl Data {
         cause: DataError,
     ) -> Result<(), DataError> {
         let Ok(Some(leader)) = self.other_leader().await else { return Err(cause) };
-        let content = match self.ask_until_done(&leader, id, "sync").await {
+        let content = match self.let_leader_fetch(&leader, id).await {
             Ok(()) => return self.copy_from(id, vec![leader], PageCache::Keep).await,
             Err(_maybe_full) => self.stream_from(&leader, id).await,
         };
         let Some(content) = content else { return Err(cause) };
         if self.download(content, id).await? { Ok(()) } else { Err(cause) }
+    }
+
+    /// It stops at an election: the new leader may be this agent, and the old one would then wait here for the blob's lock.
+    async fn let_leader_fetch(&self, leader: &Member, id: BlobId) -> Result<(), DataError> {
+        let deposed = async {
+            loop {
+                tokio::time::sleep(SYNC_WAIT).await;
+                if let Ok(current) = self.other_leader().await
+                    && current.is_none_or(|current| current.node_id != leader.node_id)
+                {
+                    return DataError::Unavailable(format!("{} no longer leads", leader.node_id));
+                }
+            }
+        };
+        tokio::select! {
+            outcome = self.ask_until_done(leader, id, "sync") => outcome,
+            error = deposed => Err(error),
+        }
     }
 
     pub(super) async fn stream_from(&self, member: &Member, id: BlobId) -> Option<Content> {
