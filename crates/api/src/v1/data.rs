@@ -341,14 +341,30 @@ pub(crate) async fn sync(
     Ok(Json(Synced { done, leaving: node == app.requests.node_id && app.port.data.is_leaving() }))
 }
 
+#[derive(serde::Deserialize, utoipa::IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct VerifyQuery {
+    /// The object has delivered wrong bytes, so the leader first reads it.
+    #[serde(default)]
+    verify: bool,
+}
+
 /// For agents: lets this one upload a blob to the object store. The leader also records it as stored.
 #[utoipa::path(
     post, path = "/data/{digest}/store", operation_id = "data_store", tag = "data",
-    params(("digest" = String, Path, description = "The blob.")),
+    params(("digest" = String, Path, description = "The blob."), VerifyQuery),
     responses((status = 200, body = Synced), (status = "default", body = Problem))
 )]
-pub(crate) async fn store(State(app): State<AppState>, Path(text): Path<String>) -> Answer<Synced> {
-    Ok(Json(Synced { done: app.port.data.upload(digest(&text)?).await?, leaving: false }))
+pub(crate) async fn store(
+    State(app): State<AppState>,
+    Path(text): Path<String>,
+    UrlQuery(VerifyQuery { verify }): UrlQuery<VerifyQuery>,
+) -> Answer<Synced> {
+    let id = digest(&text)?;
+    if verify {
+        app.port.data.verify_object(id).await;
+    }
+    Ok(Json(Synced { done: app.port.data.upload(id).await?, leaving: false }))
 }
 
 /// For agents: the length of a blob on this one, and the hashes of its blocks.

@@ -116,7 +116,7 @@ impl Data {
                 match self.open_stored(bucket, id).and_then(|it| self.download(it, id)).await {
                     Ok(true) => return Ok(()),
                     Ok(false) => {
-                        self.judge_object(id).await;
+                        self.request_verification(id).await;
                         damaged(id)
                     }
                     Err(error @ DataError::Unavailable(_)) => error,
@@ -128,8 +128,7 @@ impl Data {
                 self.node_id()
             )),
         };
-        // The leader has credentials, so workers need none. A copy on its disk makes the transfer resumable. This is
-        // also how it learns of a damaged object.
+        // The leader has credentials, so workers need none. A copy on its disk makes the transfer resumable.
         let leader = self.other_leader().await?.ok_or(cause)?;
         match self.let_leader_fetch(&leader, id).await {
             Ok(()) => self.copy_from(id, vec![leader], PageCache::Keep).await,
@@ -220,7 +219,7 @@ impl Data {
                 if hasher.finalize() == id.0 {
                     return Ok(None);
                 }
-                tokio::spawn(async move { data.show_object_to_leader(id).await });
+                tokio::spawn(async move { data.request_verification(id).await });
                 Err(io::Error::other(damaged(id)))
             },
         );

@@ -42,29 +42,28 @@ impl Data {
     }
 
     /// The leader checks an object that has delivered wrong bytes. Any other agent does nothing.
-    pub(super) async fn judge_object(&self, id: BlobId) {
+    pub async fn verify_object(&self, id: BlobId) {
         let Some(consensus) = self.leading() else { return };
         let Some(bucket) = self.0.bucket.clone() else { return };
         let data = self.clone();
         // It goes on if the reader leaves.
-        let judging = tokio::spawn(async move {
+        let verifying = tokio::spawn(async move {
             if let Err(error) = data.replace_object(&consensus, &bucket, id).await {
                 tracing::warn!(%id, %error, "cannot check or replace an object that seems damaged");
             }
         });
-        let _logged = judging.await;
+        let _logged = verifying.await;
     }
 
-    /// Lets the leader read an object that has delivered wrong bytes to this agent.
-    pub(super) async fn show_object_to_leader(&self, id: BlobId) {
-        match self.other_leader().await {
-            Ok(None) => self.judge_object(id).await,
-            Ok(Some(leader)) => {
-                if let Some(mut content) = self.stream_from(&leader, id).await {
-                    while let Ok(Some(_piece)) = content.try_next().await {}
-                }
-            }
-            Err(error) => tracing::debug!(%id, %error, "cannot show an object to the leader"),
+    /// Lets the leader check an object that has delivered wrong bytes to this agent.
+    pub(super) async fn request_verification(&self, id: BlobId) {
+        let outcome = match self.other_leader().await {
+            Ok(None) => return self.verify_object(id).await,
+            Ok(Some(leader)) => self.ask_to(&leader, id, "store?verify=true").await,
+            Err(error) => Err(error),
+        };
+        if let Err(error) = outcome {
+            tracing::debug!(%id, %error, "cannot let the leader check an object");
         }
     }
 

@@ -97,3 +97,36 @@ async fn a_damaged_object_stays_lost_until_a_node_has_the_blob_again() {
     let log = new.log_after("retry train --wait").await;
     assert!(log.contains("fell back to") || log.contains("an empty directory"), "{log}");
 }
+
+#[tokio::test]
+async fn an_object_that_fails_a_worker_is_replaced_although_the_leader_has_a_good_copy() {
+    let temporary = tempfile::tempdir().unwrap();
+    let dir = temporary.path();
+    let head = StoreNode::start(dir, "head", "", "--store bucket").await;
+    fs::write(dir.join("net"), "weights").unwrap();
+    let net = head.run(&format!("data put {}/net", dir.display())).await;
+    head.run("cluster backup --store").await;
+    let cluster = fs::read_dir(dir.join("bucket")).unwrap().next().unwrap().unwrap().path();
+    let object = cluster.join("blobs").join(net.trim_start_matches("blake3:"));
+    flip_last_bit(&object);
+    // The worker goes to the store, since the catalog names no holder.
+    let report = json!({ "held": {}, "lost": [net] }).to_string();
+    let url = format!("http://{}/nodes/head/data", head.http);
+    let mut curl = Command::new("curl");
+    curl.args(["-fsS", "--noproxy", "*", "--json", &report, &url]);
+    assert!(
+        curl.args(["-H", &format!("X-RingRift-Auth: {SECRET}")])
+            .output()
+            .await
+            .unwrap()
+            .status
+            .success()
+    );
+
+    let worker = head.worker("worker", "--store bucket").await;
+    worker.run(&format!("data get {net} {}/copy", dir.display())).await;
+    assert_eq!(fs::read_to_string(dir.join("copy")).unwrap(), "weights");
+    head.shows("status", "head found 1 damaged object in the store").await;
+    head.run("cluster backup --store").await;
+    assert_eq!(fs::read_to_string(object).unwrap(), "weights");
+}
