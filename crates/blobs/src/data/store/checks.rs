@@ -13,8 +13,8 @@ use ringrift_system::clock::Clock;
 
 use super::{BLOB_MODE, PageCache, Store};
 
-/// A disk can flip a bit and leave the metadata as it is. So after this time, a copy is hashed again before a task first uses it,
-/// and before another node counts on it.
+/// A disk can flip a bit and leave the metadata as it is. So after this time, a copy is hashed again before any use but that by
+/// further tasks, which may name thousands.
 const TRUSTED_FOR: Span = Span::seconds(600);
 
 /// The result of a check. Only wrong bytes are damage: a failed read proves nothing.
@@ -35,8 +35,7 @@ pub(super) struct Checks {
 struct Passed {
     stamp: Stamp,
     expires: Moment,
-    is_used: bool,
-    /// Whether the blob is known to be no directory.
+    /// Whether a task has got the file itself, which is no directory then.
     is_plain: bool,
 }
 
@@ -68,7 +67,7 @@ impl Store {
     fn trust(&self, id: BlobId, stamp: Option<Stamp>) {
         let Some(stamp) = stamp else { return };
         let expires = self.1.clock.wall().after(TRUSTED_FOR);
-        self.passed().insert(id, Passed { stamp, expires, is_used: false, is_plain: false });
+        self.passed().insert(id, Passed { stamp, expires, is_plain: false });
     }
 
     /// The blob was hashed on its way to the disk.
@@ -91,7 +90,7 @@ impl Store {
     /// The last check of a blob, if it still holds.
     fn valid_check(&self, id: BlobId, cache: PageCache) -> Option<Passed> {
         let passed = self.passed().get(&id).copied()?;
-        let is_further_use = passed.is_used && matches!(cache, PageCache::Keep);
+        let is_further_use = passed.is_plain && matches!(cache, PageCache::Keep);
         let is_recent = self.1.clock.wall() < passed.expires;
         let is_valid = (is_further_use || is_recent) && self.stamp(id) == Some(passed.stamp);
         is_valid.then_some(passed)
@@ -102,20 +101,8 @@ impl Store {
         self.valid_check(id, PageCache::Keep).is_some_and(|passed| passed.is_plain)
     }
 
-    /// With [`PageCache::Keep`], this counts as a use of the blob.
     pub(in crate::data) fn check(&self, id: BlobId, cache: PageCache) -> io::Result<Condition> {
-        if self.valid_check(id, cache).is_none() {
-            let condition = self.hash(id)?;
-            if condition != Condition::Whole {
-                return Ok(condition);
-            }
-        }
-        if matches!(cache, PageCache::Keep)
-            && let Some(passed) = self.passed().get_mut(&id)
-        {
-            passed.is_used = true;
-        }
-        Ok(Condition::Whole)
+        if self.valid_check(id, cache).is_some() { Ok(Condition::Whole) } else { self.hash(id) }
     }
 
     fn hash(&self, id: BlobId) -> io::Result<Condition> {
@@ -185,6 +172,8 @@ mod tests {
         let (store, id) = store_with(root.path(), b"weights");
         store.check(id, PageCache::Keep).unwrap();
         store.passed().get_mut(&id).unwrap().expires = Moment(0);
+        assert!(store.valid_check(id, PageCache::Keep).is_none(), "a download is no task");
+        store.mark_plain(id);
         assert!(store.valid_check(id, PageCache::Keep).is_some());
         assert!(store.valid_check(id, PageCache::Free).is_none());
     }
