@@ -158,8 +158,44 @@ fn begins_with(mut file: File, expected: &mut impl BufRead) -> io::Result<bool> 
 
 /// The task that has made it may be removing it too.
 fn remove(path: &Path) -> io::Result<()> {
-    match fs::remove_file(path).or_else(|_is_directory| fs::remove_dir_all(path)) {
+    let remove_directory = || open_up(path).and_then(|()| fs::remove_dir_all(path));
+    match fs::remove_file(path).or_else(|_is_directory| remove_directory()) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
         removed => removed,
+    }
+}
+
+/// Makes all directories below `root` writable, since a task may have added read-only ones. It follows no link.
+fn open_up(root: &Path) -> io::Result<()> {
+    let mut paths = vec![root.to_owned()];
+    while let Some(path) = paths.pop() {
+        let Ok(metadata) = path.symlink_metadata() else { continue };
+        if metadata.is_dir() {
+            permit(&path, &metadata, 0o700)?;
+            paths.extend(fs::read_dir(&path)?.flatten().map(|entry| entry.path()));
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn added_directories_become_writable_but_none_behind_a_link() {
+        let outer = tempfile::tempdir().unwrap();
+        let [added, inner, foreign] =
+            ["added", "added/inner", "foreign"].map(|name| outer.path().join(name));
+        fs::create_dir_all(&inner).unwrap();
+        fs::create_dir(&foreign).unwrap();
+        std::os::unix::fs::symlink(&foreign, inner.join("link")).unwrap();
+        for directory in [&inner, &added, &foreign] {
+            fs::set_permissions(directory, Permissions::from_mode(0o555)).unwrap();
+        }
+        open_up(&added).unwrap();
+        let modes =
+            [added, inner, foreign].map(|directory| directory.metadata().unwrap().mode() & 0o777);
+        assert_eq!(modes, [0o755, 0o755, 0o555]);
     }
 }
