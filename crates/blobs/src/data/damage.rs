@@ -12,7 +12,7 @@ use ringrift_wire::store::DamagePlace;
 use tokio::sync::watch;
 
 use super::store::{Condition, PageCache};
-use super::{Data, SYNC_WAIT, insist};
+use super::{Data, DataError, SYNC_WAIT, insist};
 
 /// Time between two events for one place. A trainer that consumes its window changes thousands of directories in each step.
 const EVENT_PAUSE: Duration = Duration::from_secs(600);
@@ -77,7 +77,11 @@ impl Data {
                 let client = &connections.own_client;
                 Ok(incidents::report(client, self.node_id(), incident, None).await?)
             };
-            match insist(report).await {
+            let mut outcome = insist(report).await;
+            while matches!(outcome, Err(DataError::Unavailable(_))) {
+                outcome = insist(report).await;
+            }
+            match outcome {
                 Ok(_recorded) => tokio::time::sleep(EVENT_PAUSE).await,
                 // A cluster below format 12 has no such event.
                 Err(error) => tracing::debug!(%error, "cannot report damaged copies"),
