@@ -82,7 +82,8 @@ impl Data {
         let mut offer_bytes = 0;
         for (id, bytes) in idle {
             // It can be unpacked again, so it needs no release.
-            if self.0.store.has_tree(id) {
+            let mut may_have_room = self.0.store.has_tree(id);
+            if may_have_room {
                 self.on_disk(move |store| {
                     store.remove_idle_tree(id);
                     Ok(())
@@ -94,8 +95,9 @@ impl Data {
             if offer.len() >= OFFER_BLOBS_MAX || offer_bytes >= OFFER_BYTES_MAX {
                 self.drop_released(std::mem::take(&mut offer)).await?;
                 offer_bytes = 0;
+                may_have_room = true;
             }
-            if self.has_spare_room().await? {
+            if may_have_room && self.has_spare_room().await? {
                 return Ok(true);
             }
         }
