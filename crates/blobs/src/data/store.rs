@@ -44,18 +44,22 @@ const BLOB_MODE: u32 = 0o555;
 
 /// Cheap to clone.
 #[derive(Debug, Clone)]
-pub(super) struct Store(Arc<Path>, Arc<Checks>, Arc<Uses>);
+pub(super) struct Store {
+    root: Arc<Path>,
+    checks: Arc<Checks>,
+    uses: Arc<Uses>,
+}
 
 impl Store {
     /// The folders are made at the first write.
     pub(super) fn new(root: PathBuf) -> Self {
         // Tasks run in other folders.
         let root = std::path::absolute(&root).unwrap_or(root);
-        Self(root.into(), Arc::new(Checks::new()), Arc::new(Uses::new()))
+        Self { root: root.into(), checks: Arc::new(Checks::new()), uses: Arc::new(Uses::new()) }
     }
 
     fn file(&self, folder: &str, id: BlobId) -> PathBuf {
-        self.0.join(folder).join(id.digits())
+        self.root.join(folder).join(id.digits())
     }
 
     pub(super) fn path(&self, id: BlobId) -> PathBuf {
@@ -69,10 +73,10 @@ impl Store {
 
     /// Tasks of another user may pass through the folders, and cannot list them.
     fn folder(&self, name: &str) -> io::Result<PathBuf> {
-        let folder = self.0.join(name);
+        let folder = self.root.join(name);
         if !folder.is_dir() {
             fs::create_dir_all(&folder)?;
-            for made in [&*self.0, &folder] {
+            for made in [&*self.root, &folder] {
                 fs::set_permissions(made, Permissions::from_mode(0o711))?;
                 made.parent().map_or(Ok(()), sync_directory)?;
             }
@@ -90,7 +94,7 @@ impl Store {
         }
         let text = format!(
             "{bytes} bytes do not fit in {}: {free} are free, and {used} % of at most {percent} % are in use",
-            self.0.display()
+            self.root.display()
         );
         Err(io::Error::new(io::ErrorKind::StorageFull, text))
     }
@@ -98,20 +102,21 @@ impl Store {
     /// Also refuses a download that would pass `percent` before its last block, and fail there.
     pub(super) fn check_room_for_download(&self, bytes: u64, percent: u8) -> io::Result<()> {
         self.check_room(bytes, percent)?;
-        let used = disk::used_with(&self.0, bytes.saturating_sub(BLOCK_BYTES));
+        let used = disk::used_with(&self.root, bytes.saturating_sub(BLOCK_BYTES));
         if used <= percent {
             return Ok(());
         }
         let text = format!(
             "{bytes} bytes do not fit in {}: {used} % of at most {percent} % would be in use",
-            self.0.display()
+            self.root.display()
         );
         Err(io::Error::new(io::ErrorKind::StorageFull, text))
     }
 
     /// Whether [`Self::check_room`] refuses even an empty blob. A node without blobs gets no folders from this.
     pub(super) fn is_over(&self, percent: u8) -> bool {
-        self.0.is_dir() && (disk::used(&self.0) > percent || disk::free(&self.0) < SPARE_BYTES)
+        self.root.is_dir()
+            && (disk::used(&self.root) > percent || disk::free(&self.root) < SPARE_BYTES)
     }
 
     /// Opens a partial file with all that it has.
@@ -171,7 +176,7 @@ impl Store {
     }
 
     pub(super) fn scratch_path(&self) -> PathBuf {
-        self.0.join(format!("partial/tree-{:016x}", getrandom::u64().unwrap_or_default()))
+        self.root.join(format!("partial/tree-{:016x}", getrandom::u64().unwrap_or_default()))
     }
 
     pub(super) fn blocks(&self, id: BlobId) -> io::Result<Blocks> {
@@ -231,7 +236,7 @@ impl Store {
     }
 
     fn entries(&self, folder: &str) -> impl Iterator<Item = fs::DirEntry> {
-        fs::read_dir(self.0.join(folder)).into_iter().flatten().flatten().take(FILES_MAX)
+        fs::read_dir(self.root.join(folder)).into_iter().flatten().flatten().take(FILES_MAX)
     }
 
     /// Removes partial files that no longer grow.
@@ -253,7 +258,7 @@ impl Store {
 
     /// It changes whenever [`Self::listing`] does.
     pub(super) fn listing_stamp(&self, now: Moment) -> Option<Stamp> {
-        Stamp::of_file(&fs::metadata(self.0.join("blobs")).ok()?, now)
+        Stamp::of_file(&fs::metadata(self.root.join("blobs")).ok()?, now)
     }
 }
 

@@ -53,20 +53,20 @@ impl fmt::Debug for Checks {
 
 impl Store {
     fn passed(&self) -> MutexGuard<'_, BTreeMap<BlobId, Passed>> {
-        self.1.passed.lock().unwrap_or_else(PoisonError::into_inner)
+        self.checks.passed.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn stamp(&self, id: BlobId) -> Option<Stamp> {
-        Stamp::of_file(&fs::metadata(self.path(id)).ok()?, self.1.clock.wall())
+        Stamp::of_file(&fs::metadata(self.path(id)).ok()?, self.checks.clock.wall())
     }
 
     pub(in crate::data) fn tree_stamp(&self, id: BlobId) -> Option<Stamp> {
-        Stamp::of_directory(&self.tree(id), self.1.clock.wall())
+        Stamp::of_directory(&self.tree(id), self.checks.clock.wall())
     }
 
     fn trust(&self, id: BlobId, stamp: Option<Stamp>) {
         let Some(stamp) = stamp else { return };
-        let expires = self.1.clock.wall().after(TRUSTED_FOR);
+        let expires = self.checks.clock.wall().after(TRUSTED_FOR);
         self.passed().insert(id, Passed { stamp, expires, is_plain: false });
     }
 
@@ -91,7 +91,7 @@ impl Store {
     fn valid_check(&self, id: BlobId, cache: PageCache) -> Option<Passed> {
         let passed = self.passed().get(&id).copied()?;
         let is_further_use = passed.is_plain && matches!(cache, PageCache::Keep);
-        let is_recent = self.1.clock.wall() < passed.expires;
+        let is_recent = self.checks.clock.wall() < passed.expires;
         let is_valid = (is_further_use || is_recent) && self.stamp(id) == Some(passed.stamp);
         is_valid.then_some(passed)
     }

@@ -75,12 +75,12 @@ impl UseTable {
 
 impl Store {
     fn uses(&self) -> MutexGuard<'_, UseTable> {
-        self.2.table.lock().unwrap_or_else(PoisonError::into_inner)
+        self.uses.table.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Keeps a blob, with its directory and its list, while the result lives. The blob need not be here yet.
     pub(in crate::data) fn pin(&self, id: BlobId) -> Arc<()> {
-        self.uses().pin(id, self.2.clock.wall().after(USE_GRACE))
+        self.uses().pin(id, self.uses.clock.wall().after(USE_GRACE))
     }
 
     pub(in crate::data) fn pin_inherited(&self) -> Arc<()> {
@@ -89,11 +89,11 @@ impl Store {
 
     /// Keeps a copy on which another node is about to count.
     pub(in crate::data) fn promise(&self, id: BlobId) {
-        self.uses().pin(id, self.2.clock.wall().after(Span::from(PROMISE_TTL)));
+        self.uses().pin(id, self.uses.clock.wall().after(Span::from(PROMISE_TTL)));
     }
 
     pub(super) fn forget_other_uses(&self, here: &BTreeSet<BlobId>) {
-        let now = self.2.clock.wall();
+        let now = self.uses.clock.wall();
         self.uses().blobs.retain(|id, usage| {
             here.contains(id) || Arc::strong_count(&usage.pin) > 1 || now < usage.kept_until
         });
@@ -101,7 +101,7 @@ impl Store {
 
     /// The idle blobs with their lengths, the least recently used first.
     pub(in crate::data) fn idle_blobs(&self) -> Vec<(BlobId, u64)> {
-        let now = self.2.clock.wall();
+        let now = self.uses.clock.wall();
         let mut idle = Vec::new();
         for id in self.listing() {
             let Some(written) = written_at(&self.path(id)) else { continue };
@@ -116,7 +116,7 @@ impl Store {
     fn hold_if_idle(&self, id: BlobId) -> Option<MutexGuard<'_, UseTable>> {
         let written = written_at(&self.path(id))?;
         let uses = self.uses();
-        uses.idle_since(id, written, self.2.clock.wall())?;
+        uses.idle_since(id, written, self.uses.clock.wall())?;
         Some(uses)
     }
 
