@@ -1,9 +1,9 @@
 # The root's Makefile includes this file. Run its targets from there.
 
 ##@ Benchmarks
-.PHONY: bench bench-queue bench-tasks bench-games bench-training bench-fleet bench-pages kills bench-docs drivers
+.PHONY: bench bench-queue bench-tasks bench-games bench-training bench-fleet bench-pages bench-catalog kills bench-docs drivers
 
-bench: bench-queue bench-tasks bench-games bench-training bench-fleet bench-pages kills ## all seven benchmarks
+bench: bench-queue bench-tasks bench-games bench-training bench-fleet bench-pages bench-catalog kills ## all eight benchmarks
 
 bench-queue: static ## the queue beside etcd, NATS and RabbitMQ, then its page; a part, no page: BENCH="--only ours --part failover"
 	@tests/scripts/packages rabbitmq-server
@@ -32,6 +32,9 @@ bench-fleet: wheel drivers ## up to 2,000 simulated workers under faults, 400 re
 
 bench-pages: wheel ## the time and the size of large pages, and the cost of 200 open ones, then their page
 	@tests/scripts/programs/run $(TARGET)/wheel benches/pages.py docs/benchmarks/pages.md
+
+bench-catalog: wheel ## the memory, the idle CPU time and a backup's traffic with 100,000 and a million blobs, then their page
+	@tests/scripts/programs/run $(TARGET)/wheel benches/catalog.py docs/benchmarks/catalog.md
 
 kills: wheel ## a Job of 100,000 programs and then smaller ones, for 20 minutes, while agents, supervisors and programs get SIGKILL; KILLS="--minutes 5"
 	@tests/scripts/packages python3-venv
