@@ -140,6 +140,13 @@ impl StoreNode {
         self.run(&format!("training model {id} g2")).await
     }
 
+    /// Its log goes too, so that the next start is not taken for ready at once.
+    async fn kill(self) {
+        let log = self.program.log.clone();
+        self.program.kill().await.unwrap();
+        fs::remove_file(log).unwrap();
+    }
+
     async fn vanish(self) {
         self.program.kill().await.unwrap();
         fs::rename(&self.disk, self.disk.with_extension("gone")).unwrap();

@@ -92,7 +92,7 @@ async fn a_refused_deletion_stays_reported_and_keeps_no_other_object() {
     node.shows("events", "cannot upload a blob").await;
 
     store.fail(&format!("403 delete lab/{first}.json"));
-    node.program.kill().await.unwrap();
+    node.kill().await;
     let node = store.agent("a", "--backups-kept 1").await;
     node.shows("status", "cannot delete expired objects").await;
 
@@ -236,7 +236,7 @@ async fn backups_take_turns_at_a_large_store_and_list_at_most_20_000_objects_eac
     let cluster = node.run("cluster members --json").await;
     let cluster = serde_json::from_str::<Value>(&cluster).unwrap()["cluster_id"].take();
     let cluster = cluster.as_str().unwrap();
-    node.program.kill().await.unwrap();
+    node.kill().await;
     let key = |number: u32| format!("lab/{cluster}/blobs/{:04x}{}\n", number * 2, "0".repeat(60));
     fs::write(dir.path().join("keys"), String::from_iter((0..30_000).map(key))).unwrap();
     let store = FaultyStore::start(dir.path(), "").await;
