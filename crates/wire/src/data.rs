@@ -198,7 +198,7 @@ pub struct Compared {
     pub to_report: Vec<String>,
     /// While this number stays the same, so do the records of all blobs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub version: Option<u64>,
+    pub catalog_version: Option<u64>,
 }
 
 /// Reply of `POST /nodes/{node_id}/outputs`.

@@ -287,6 +287,7 @@ fn kind(path: &str, field: &str) -> Option<&'static str> {
         "bind_port" | "port" => "port",
         "certificates" => "certificate",
         "lease_id" => "lease",
+        "catalog_version" => "version",
         "cluster_id" => "cluster",
         "cpu_count" | "disk_percent" | "load" | "memory_percent" => "number",
         "error" | "joining" | "message" | "notice" | "problem" | "voters_outlook" => "sentence",

@@ -369,6 +369,23 @@ class LowDisk(TypedDict):
     node_id: str
 
 
+class LimitUser(TypedDict):
+    name: str
+    used: int
+
+
+class _NearLimit(TypedDict):
+    limit: str
+    message: str
+    most: int
+    remedy: str
+    used: int
+
+
+class NearLimit(_NearLimit, total=False):
+    users: List[LimitUser]
+
+
 Role = Literal["leader", "follower", "candidate", "learner", "stopped", "client"]
 
 
@@ -484,6 +501,7 @@ class Status(_Status, total=False):
     leader_id: Optional[str]
     learner_node_ids: Optional[List[str]]
     low_disks: List[LowDisk]
+    near_limits: List[NearLimit]
     problem: Optional[str]
     refuses_new_work: Optional[str]
     warnings: List[str]

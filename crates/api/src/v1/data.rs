@@ -469,14 +469,14 @@ pub(crate) async fn compare(
     let node = convert::id("node_id", &node_id)?;
     let (catalog, facts) =
         app.requests.view(|machine| (Arc::clone(machine.catalog()), machine.blob_facts())).await?;
-    let version = Some(app.port.data.version_of(facts).records);
+    let catalog_version = Some(app.port.data.version_of(facts).records);
     let compare = move || {
         let on_disk = blobs.iter().map(|text| digest(text)).collect::<Result<_, _>>()?;
         let Differences { unknown, unlisted, missing } =
             catalog.compare(&node, &on_disk, DigestRange { after, through });
         let unknown = unknown.into_iter().map(String::from).collect();
         let to_report = unlisted.into_iter().chain(missing).map(String::from).collect();
-        Ok(Json(Compared { unknown, to_report, version }))
+        Ok(Json(Compared { unknown, to_report, catalog_version }))
     };
     app.requests.compute(compare).await?
 }

@@ -77,7 +77,7 @@ impl Data {
         if let Agreement::Equal(known_stamp, known_version) = last
             && stamp == Some(known_stamp)
             && let Ok(reply) = self.ask_to_compare(NO_DIGESTS, &[]).await
-            && reply.version == Some(known_version)
+            && reply.catalog_version == Some(known_version)
         {
             return Ok(last);
         }
@@ -94,7 +94,7 @@ impl Data {
         for (range, blobs) in in_ranges(&here, limits::BLOBS_COMPARED_MAX) {
             let reply = self.ask_to_compare(range, blobs).await?;
             let is_equal = reply.unknown.is_empty() && reply.to_report.is_empty();
-            versions.insert(reply.version.filter(|_| is_equal));
+            versions.insert(reply.catalog_version.filter(|_| is_equal));
             self.correct(reply, now).await?;
         }
         Ok(match (stamp, Vec::from_iter(versions).as_slice()) {

@@ -125,8 +125,8 @@ fn a_full_catalog_stops_a_training_with_a_reason_and_a_smaller_window_lets_it_go
     world.shrink_window();
     world.rest();
     assert_eq!(world.kept_generations(), 2);
-    // The runs of the recent generations keep their shards.
-    assert_eq!(world.clean_up(), 3 * (40 - limits::GENERATIONS_RECENT as usize));
+    // The runs of the recent generations keep their shards. Four old champions were kept only to play theirs again.
+    assert_eq!(world.clean_up(), 3 * (40 - limits::GENERATIONS_RECENT as usize) + 4);
     assert_eq!(world.rest().settled, 42);
 }
 
