@@ -75,11 +75,7 @@ impl ClusterLimit {
             Self::Items => ("items", "unfinished work items", END_ITEMS),
             Self::ItemBytes => ("item_bytes", "bytes of unfinished work items", END_ITEMS),
             Self::ItemKinds => ("item_kinds", "kinds of unfinished work", END_ITEMS),
-            Self::Arrays => (
-                "arrays",
-                "arrays",
-                "let arrays end or cancel them; each counts until its items have left the history",
-            ),
+            Self::Arrays => ("arrays", "unfinished arrays", "let arrays end, or cancel them"),
             Self::Runs => (
                 "runs",
                 "runs that are active or belong to a Kubernetes object",

@@ -74,7 +74,7 @@ pub const NAMESPACE_SESSIONS_MAX: usize = 4 * NAMESPACE_RUNNERS_MAX;
 pub const NODE_GPUS_MAX: u16 = 64;
 /// Items of one array.
 pub const ARRAY_ITEMS_MAX: u32 = 10_000_000;
-/// Arrays with unclaimed or remembered items.
+/// Arrays with unclaimed or remembered items. The oldest ended one makes room for a new one.
 pub const ARRAYS_MAX: usize = 10_000;
 /// Items of one array that are held or wait for a retry. Cancelling the array ends all of them in
 /// one command.

@@ -42,7 +42,7 @@ impl Machine {
             of_u64(L::Items, self.records(), bounds.records),
             of_u64(L::ItemBytes, index.bytes, bounds.bytes),
             usage(L::ItemKinds, index.classes, limits::CLASSES_MAX),
-            usage(L::Arrays, facts.arrays.len(), limits::ARRAYS_MAX),
+            usage(L::Arrays, self.lasting_arrays(), bounds.arrays),
             // The other ended runs make room by themselves.
             usage(L::Runs, facts.runs.len().saturating_sub(index.ended.len()), bounds.runs),
             usage(L::WaitingRuns, facts.awaited_runs.len(), limits::RUNS_WAITING_MAX),

@@ -9,8 +9,9 @@ use alloc::boxed::Box;
 use alloc::format;
 use alloc::sync::Arc;
 use alloc::vec;
+use alloc::vec::Vec;
 
-use crate::command::{Refusal, Reply};
+use crate::command::{FORMAT_12, Refusal, Reply};
 use crate::event::Event;
 use crate::id::WorkId;
 use crate::limits;
@@ -46,11 +47,14 @@ impl Machine {
         if let Some(Admission::Repeats(first)) = admissions.first() {
             return Ok(Reply::Enqueued(vec![(*first, false)]));
         }
-        if self.facts.arrays.len() >= limits::ARRAYS_MAX {
-            let problem = format!("would be one more than the {} arrays", limits::ARRAYS_MAX);
+        if self.lasting_arrays() >= self.bounds.arrays {
+            let problem = format!("would be one more than the {} arrays", self.bounds.arrays);
             return Err(invalid("count", problem));
         }
         self.check_room(&request.queue, u64::from(count))?;
+        if self.facts.arrays.len() >= self.bounds.arrays {
+            self.forget_oldest_array();
+        }
         let now = self.facts.now;
         let first = WorkId(self.facts.totals.enqueued + 1);
         self.facts.totals.enqueued += u64::from(count);
@@ -68,6 +72,29 @@ impl Machine {
         let ready = request.delay == Span::default();
         self.put_range(first, Range { array: first, last, since, ready });
         Ok(Reply::Enqueued(vec![(first, true)]))
+    }
+
+    /// The arrays that cannot make room for another one. From format 12 on, those are the unfinished ones.
+    pub(in crate::machine) fn lasting_arrays(&self) -> usize {
+        if self.facts.format >= FORMAT_12 {
+            self.index.arrays.len()
+        } else {
+            self.facts.arrays.len()
+        }
+    }
+
+    /// Forgets the items of the oldest array that has ended. The history alone could keep more small arrays than there may be.
+    fn forget_oldest_array(&mut self) {
+        let mut arrays = self.facts.arrays.iter();
+        let Some((first, array)) = arrays.find(|(id, _)| !self.index.arrays.contains_key(id))
+        else {
+            return;
+        };
+        let numbers = first.0..first.0.saturating_add(array.count.into());
+        let ended = self.index.finished.iter().chain(&self.index.dead).map(|(_, id)| *id);
+        for id in Vec::from_iter(ended.filter(|id| numbers.contains(&id.0))) {
+            self.forget(id);
+        }
     }
 
     /// Cancels all items of an array that have not ended.

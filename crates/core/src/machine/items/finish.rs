@@ -224,7 +224,7 @@ impl Machine {
         }
     }
 
-    fn forget(&mut self, id: WorkId) {
+    pub(super) fn forget(&mut self, id: WorkId) {
         self.tell_all_of(id);
         let Some(item) = self.facts.items.remove(&id) else {
             return;

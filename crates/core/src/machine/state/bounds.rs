@@ -12,6 +12,8 @@ pub struct Bounds {
     pub records: u64,
     /// Extra room for follow-up items of completions.
     pub follow_ups: u64,
+    /// Arrays.
+    pub arrays: usize,
     /// Held and retried items of one array.
     pub array_outstanding: usize,
     /// Bytes of unfinished items and of arrays.
@@ -37,6 +39,7 @@ impl Bounds {
     pub const REAL: Self = Self {
         records: limits::ITEMS_UNFINISHED_MAX as u64,
         follow_ups: limits::FOLLOW_UPS_SPARE as u64,
+        arrays: limits::ARRAYS_MAX,
         array_outstanding: limits::ARRAY_OUTSTANDING_MAX as usize,
         bytes: limits::UNFINISHED_BYTES_MAX,
         follow_up_bytes: limits::FOLLOW_UP_BYTES_SPARE,

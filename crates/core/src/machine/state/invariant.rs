@@ -138,7 +138,7 @@ impl Machine {
         let bounds = [
             ("unfinished items", records, records_max),
             ("dead items", self.index.dead.len(), limits::ITEMS_DEAD_MAX),
-            ("arrays", self.facts.arrays.len(), limits::ARRAYS_MAX),
+            ("arrays", self.facts.arrays.len(), self.bounds.arrays),
             ("queues", self.facts.queues.len(), limits::QUEUES_MAX + 1),
             ("nodes", self.facts.capacities.len(), limits::NODES_MAX),
             ("drained nodes", self.facts.drains.len(), limits::NODES_MAX),

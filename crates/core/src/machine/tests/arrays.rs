@@ -1,7 +1,7 @@
 //! Arrays: many items in the room of one.
 
 use super::{Bench, claimer, task};
-use crate::command::{Claim, Command, Refusal, Reply};
+use crate::command::{Claim, Command, FORMAT_11, FORMAT_12, Refusal, Reply};
 use crate::id::{Token, WorkId};
 use crate::limits;
 use crate::machine::ArrayEnds;
@@ -17,6 +17,26 @@ fn element(bench: &Bench, id: WorkId) -> Option<Element> {
     match &bench.machine.item(id)?.request.payload {
         Payload::OfArray(element) => Some(*element),
         other => panic!("{other:?}"),
+    }
+}
+
+#[test]
+fn the_oldest_ended_array_makes_room_for_a_new_one() {
+    for (format, has_room) in [(FORMAT_11, false), (FORMAT_12, true)] {
+        let mut bench = Bench::default();
+        bench.machine.bounds.arrays = 3;
+        bench.apply(Command::RaiseFormat { format }).unwrap();
+        for _ in 0..3 {
+            bench.apply(array(task("a"), 1)).unwrap();
+        }
+        assert!(bench.apply(array(task("a"), 1)).is_err());
+        for held in bench.claim("n", 3).into_iter().skip(1) {
+            bench.complete(held).unwrap();
+        }
+        assert_eq!(bench.machine.near_limits().is_empty(), has_room);
+        assert_eq!(bench.apply(array(task("a"), 1)).is_ok(), has_room);
+        let known = [1, 2, 3].map(|number| bench.machine.item(WorkId(number)).is_some());
+        assert_eq!(known, [true, !has_room, true]);
     }
 }
 
