@@ -108,7 +108,16 @@ impl Planner<'_> {
         let sentences = self.rulings().into_iter().filter_map(|ruling| match ruling {
             Ruling::Wait(sentence) | Ruling::Stuck(sentence) => Some(sentence),
             Ruling::Begin(generation, stage) => {
-                Some(format!("{} is next", stage.run(&self.training.id, generation)?))
+                let run = stage.run(&self.training.id, generation)?;
+                if stage == Stage::Train
+                    && let Some(awaited) = self.awaited_replay(generation)
+                {
+                    Some(format!(
+                        "{run} waits until the lost shards of g{awaited} are played again"
+                    ))
+                } else {
+                    Some(format!("{run} is next"))
+                }
             }
             Ruling::Record(..) | Ruling::Go(..) | Ruling::Busy => None,
         });

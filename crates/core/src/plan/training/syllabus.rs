@@ -128,10 +128,29 @@ impl Planner<'_> {
         training.keeps_games_before(oldest).then_some(Ruling::Record(oldest, TrainingStep::Release))
     }
 
+    /// A generation in the window of a model whose lost shards must be played again first.
+    pub(super) fn awaited_replay(&self, number: u32) -> Option<u32> {
+        if self.catalog.lost().is_empty() {
+            return None;
+        }
+        let (oldest, _) = self.window(number, &self.training.spec_of(Stage::Train, number).window);
+        // Imported games have no players.
+        let mut window = self.games_until(number).filter(|(older, ..)| *older >= oldest.max(1));
+        let awaited = window.find(|(older, generation, played)| {
+            played.shards.iter().any(|shard| self.lacks(*shard))
+                && self.has_players(generation)
+                && !self.is_beyond_replay(*older)
+        });
+        awaited.map(|(older, ..)| older)
+    }
+
     /// The window and the parent of a model; `None` while a lost shard of the window is played again.
     pub(super) fn syllabus(&self, number: u32) -> Option<Syllabus> {
         let spec = self.training.spec_of(Stage::Train, number);
         let first_new = first_unlearnt(self.training.learnt());
+        if self.awaited_replay(number).is_some() {
+            return None;
+        }
         let (oldest, positions) = self.window(number, &spec.window);
         let [manifest, details] =
             self.list(self.games_until(number).filter(|(it, ..)| *it >= oldest))?;
@@ -161,7 +180,7 @@ impl Planner<'_> {
         })
     }
 
-    /// The manifest and the details of a window; `None` while a lost shard is played again.
+    /// The manifest and the details of a window, without its lost shards.
     fn list<'a>(
         &self,
         window: impl Iterator<Item = (u32, &'a Generation, &'a Played)>,
@@ -182,11 +201,6 @@ impl Planner<'_> {
                         r#"{{"generation":{number},"index":{index},"players":{players},"games":{games},"positions":{positions}}}"#
                     ));
                     details.push('\n');
-                } else if number > 0
-                    && self.has_players(generation)
-                    && !self.is_beyond_replay(number)
-                {
-                    return None;
                 }
             }
         }

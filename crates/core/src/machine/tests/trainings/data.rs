@@ -168,3 +168,15 @@ fn failed_runs_are_tried_again_as_soon_as_a_full_catalog_has_room() {
     assert!(world.clean_up() > 0);
     assert_eq!(world.rest().settled, 41);
 }
+
+#[test]
+fn a_training_that_waits_for_a_replay_says_so() {
+    let mut world = Loop::new(spec(Order::Lockstep(0), 2), 5);
+    let training = world
+        .until(|training| training.generation(2).is_some_and(|second| second.played.is_some()));
+    let shard = training.generation(1).unwrap().played.as_ref().unwrap().shards[0];
+    world.lose(vec![shard]);
+    while world.plan() {}
+    let reason = "t.g2.train waits until the lost shards of g1 are played again";
+    assert!(world.why().contains(reason), "{}", world.why());
+}
