@@ -260,8 +260,7 @@ impl Archiver {
         let due = if let Some(due) = schedule {
             due
         } else {
-            // Nodes may have uploaded anywhere while there was no leader, and the store may be another one.
-            archive.reconcile(Listing::whole(), memory).await?;
+            archive.check_all(memory).await?;
             // This finds again the backups that the last leader could not delete.
             self.clean_up(&archive, Vec::new(), memory).await;
             let age =
@@ -307,22 +306,41 @@ impl Archiver {
             self.check_rights(&archive).await;
             self.last_backup.send_replace(Some(name));
             due.backup = now.saturating_add(period);
-            due.check = now + listing.pause();
-            self.clean_up(&archive, listing.objects.into_keys().collect(), memory).await;
+            due.check = self.clean_slice(&archive, &listing, memory).await;
         } else {
             if now >= due.check {
                 let listing = archive.check_slice(memory).await?;
-                due.check = now + listing.pause();
-                self.clean_up(&archive, listing.objects.into_keys().collect(), memory).await;
+                due.check = self.clean_slice(&archive, &listing, memory).await;
             }
             self.upload_if_due(&archive, due).await?;
         }
         Ok(())
     }
 
-    async fn clean_up(&self, archive: &Archive<'_>, listed: Vec<BlobId>, memory: &mut Memory) {
+    /// Returns the time at which the next slice is due.
+    async fn clean_slice(
+        &self,
+        archive: &Archive<'_>,
+        listing: &Listing,
+        memory: &mut Memory,
+    ) -> Duration {
+        let deleted =
+            self.clean_up(archive, listing.objects.keys().copied().collect(), memory).await;
+        self.clock.monotonic() + listing.pause(deleted)
+    }
+
+    /// Returns the number of deleted blobs, or zero after a failure.
+    async fn clean_up(
+        &self,
+        archive: &Archive<'_>,
+        listed: Vec<BlobId>,
+        memory: &mut Memory,
+    ) -> usize {
         let cleaned = archive.clean_up(listed, self.settings.backups_kept, memory).await;
-        self.problems.note(Concern::Deletion, cleaned.context("cannot delete expired objects"));
+        let deleted = cleaned.as_ref().copied().unwrap_or(0);
+        self.problems
+            .note(Concern::Deletion, cleaned.map(drop).context("cannot delete expired objects"));
+        deleted
     }
 
     async fn upload_if_due(&self, archive: &Archive<'_>, due: &mut Schedule) -> Result<()> {

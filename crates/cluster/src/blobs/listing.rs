@@ -18,6 +18,21 @@ const CYCLE: Duration = Duration::from_secs(12 * 3_600);
 /// The shortest pause between such slices. It is enough for two million objects a day, and the default backups come sooner.
 pub const PAUSE_MIN: Duration = Duration::from_secs(360);
 
+/// The pause after a slice of which a large part was deleted, so that deletions keep up with a busy cluster.
+const PAUSE_WHILE_DELETING: Duration = Duration::from_secs(10);
+/// A large part of a slice is one of so many.
+const LARGE_PART: usize = 10;
+
+/// The number of objects that these corrections record as gone.
+#[must_use]
+pub fn vanished(corrections: &[DataChange]) -> usize {
+    let count = |change: &DataChange| match change {
+        DataChange::SetStored { blobs, is_stored: false } => blobs.len(),
+        _ => 0,
+    };
+    corrections.iter().map(count).sum()
+}
+
 /// The objects of one slice.
 #[derive(Debug, Clone)]
 pub struct Listing {
@@ -78,16 +93,27 @@ impl Listing {
         self.ranges.last()?.through.filter(|through| Some(*through) != self.start)
     }
 
-    /// The time after which the next slice is due even without a backup. Digests are uniform, so its share of them is its share
-    /// of the store.
+    /// The time after which the next slice is due even without a backup, if so many of its objects were deleted.
     #[must_use]
-    pub fn pause(&self) -> Duration {
+    pub fn pause(&self, deleted: usize) -> Duration {
+        if deleted >= self.most.div_ceil(LARGE_PART) {
+            return PAUSE_WHILE_DELETING;
+        }
+        // Digests are uniform, so its share of them is its share of the store.
         let position = |id: BlobId| u32::from(u16::from_be_bytes([id.0[0], id.0[1]]));
         let all = u32::from(u16::MAX);
         let width = |range: &DigestRange| {
             range.through.map_or(all, position).saturating_sub(range.after.map_or(0, position))
         };
         PAUSE_MIN.max(CYCLE * self.ranges.iter().map(width).sum() / all)
+    }
+
+    /// Whether these corrections of it show that the store was emptied, and has grown beyond a slice again. The rest of it must
+    /// then be listed before a backup can count.
+    #[must_use]
+    pub fn shows_emptying(&self, corrections: &[DataChange]) -> bool {
+        let is_whole = self.ranges.last().is_some_and(|last| last.through == self.start);
+        !is_whole && vanished(corrections) >= self.most.div_ceil(LARGE_PART)
     }
 
     /// Corrects the record of stored blobs. `catalog` must be from before the listing, since nodes upload meanwhile.
@@ -143,8 +169,24 @@ mod tests {
                 let listing = list(&store, start, 10);
                 assert!((0..=u16::MAX).step_by(85).all(|number| listing.covers(&digest(number))));
                 assert_eq!((listing.objects.len(), listing.end()), (store.len(), None));
-                assert_eq!(listing.pause(), CYCLE);
+                assert_eq!([listing.pause(0), listing.pause(1)], [CYCLE, PAUSE_WHILE_DELETING]);
             }
+        }
+    }
+
+    #[test]
+    fn a_slice_that_lacks_many_objects_calls_for_a_whole_listing() {
+        let store = (0..50).map(|number| digest(number * 1_000)).collect();
+        let gone = |count| {
+            [DataChange::SetStored {
+                blobs: Vec::from_iter((0..count).map(digest)),
+                is_stored: false,
+            }]
+        };
+        for start in [None, Some(digest(45_000))] {
+            assert!(list(&store, start, 20).shows_emptying(&gone(2)));
+            assert!(!list(&store, start, 20).shows_emptying(&gone(1)));
+            assert!(!list(&store, start, 60).shows_emptying(&gone(60)));
         }
     }
 
@@ -163,7 +205,7 @@ mod tests {
                 assert_eq!(listing.objects.len(), most);
                 unchecked.retain(|id| !listing.covers(id));
                 start = listing.end();
-                time += listing.pause();
+                time += listing.pause(0);
                 assert!(time < Duration::from_secs(86_400), "{thousands},000 objects");
             }
         }

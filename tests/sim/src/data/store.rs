@@ -206,7 +206,7 @@ impl Fleet {
             if !round.is_complete(&listing, self.machine.catalog()) {
                 return Ok(());
             }
-            // In a store that has grown beyond a slice since it was emptied, later slices find the other vanished objects.
+            // A store that had few objects when it was emptied may have grown beyond a slice. Later slices find the others.
             if self.store.blobs.len() >= self.store.slice_objects {
                 backup.needed.retain(|id| listing.covers(id) || !self.store.vanished.contains(id));
             }
@@ -239,8 +239,10 @@ impl Fleet {
             }
             listing.add(range, objects);
         }
-        self.change(listing.corrections(self.machine.catalog()))?;
-        Ok(listing)
+        let corrections = listing.corrections(self.machine.catalog());
+        let was_emptied = listing.shows_emptying(&corrections);
+        self.change(corrections)?;
+        if was_emptied { self.reconcile(Listing::whole()) } else { Ok(listing) }
     }
 
     fn begin_round(&mut self, is_backup: bool) -> Checked<(Round, Option<Backup>)> {

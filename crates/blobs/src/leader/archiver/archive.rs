@@ -11,7 +11,7 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, anyhow, bail};
 use futures::StreamExt as _;
 use ringrift_cluster::blobs::archiving::{self, Round};
-use ringrift_cluster::blobs::listing::{Listing, SLICE_OBJECTS};
+use ringrift_cluster::blobs::listing::{self, Listing, SLICE_OBJECTS};
 use ringrift_consensus::{Consensus, aside};
 use ringrift_core::data::{BlobId, Catalog, DataChange};
 use ringrift_core::limits;
@@ -104,11 +104,7 @@ impl Archive<'_> {
 
     /// Carries a listing out, copies its blobs that only ancestors have, and corrects the catalog by it. Returns it without the
     /// objects of a wrong length.
-    pub(super) async fn reconcile(
-        &self,
-        mut listing: Listing,
-        memory: &mut Memory,
-    ) -> Result<Listing> {
+    async fn reconcile(&self, mut listing: Listing, memory: &mut Memory) -> Result<Listing> {
         let catalog = self.catalog();
         while let Some((range, most)) = listing.next_request() {
             let slice = self.bucket.blobs(&self.cluster, range, most).await?;
@@ -128,14 +124,27 @@ impl Archive<'_> {
         let mut readable = listing.clone();
         readable.objects.extend(memory.uncopied.awaited.clone());
         let corrections = aside(move || readable.corrections(&catalog)).await?;
-        if corrections
-            .iter()
-            .any(|change| matches!(change, DataChange::SetStored { is_stored: false, .. }))
-        {
-            tracing::warn!("objects have vanished from the store; uploading those that nodes have");
+        let vanished = listing::vanished(&corrections);
+        if vanished > 0 {
+            tracing::warn!(vanished, "the store has lost objects; uploading those that nodes have");
         }
+        let was_emptied = listing.shows_emptying(&corrections);
         change_data(self.consensus, corrections).await?;
+        if was_emptied {
+            return Box::pin(self.reconcile(Listing::whole(), memory)).await;
+        }
         Ok(listing)
+    }
+
+    /// Reconciles all objects, as a new leader must: nodes may have uploaded while there was none, or the store may be another one.
+    pub(super) async fn check_all(&self, memory: &mut Memory) -> Result<()> {
+        let objects = self.reconcile(Listing::whole(), memory).await?.objects;
+        // If each leader began with the first digest, short-lived ones would never delete the last.
+        if objects.len() > SLICE_OBJECTS {
+            let position = getrandom::u32().unwrap_or_default() as usize % objects.len();
+            memory.checked_through = objects.into_keys().nth(position);
+        }
+        Ok(())
     }
 
     /// Reconciles the next slice.
@@ -276,14 +285,15 @@ impl Archive<'_> {
     }
 
     /// Deletes old backups, and the unneeded ones of the listed blobs. An object that cannot be deleted does not keep the others.
+    /// Returns the number of those blobs.
     pub(super) async fn clean_up(
         &self,
         listed: Vec<BlobId>,
         backups_kept: usize,
         memory: &mut Memory,
-    ) -> Result<()> {
+    ) -> Result<usize> {
         if !self.backups().await?.foreign.is_empty() {
-            return Ok(());
+            return Ok(0);
         }
         let mut outcome = self.bucket.expire(&self.cluster, backups_kept).await;
         let forgotten = archiving::forgotten(&self.catalog(), listed);
@@ -297,6 +307,7 @@ impl Archive<'_> {
             let deleted = self.bucket.delete_blobs(&self.cluster, &blobs).await;
             outcome = outcome.and(deleted);
         }
-        Ok(outcome?)
+        outcome?;
+        Ok(unneeded.len())
     }
 }
