@@ -180,7 +180,7 @@ impl Planner<'_> {
             rulings.push(self.review(&meetings));
         }
         // A meeting that fails may do so again and again, and no model depends on it.
-        let is_rated = meetings.iter().all(|(_, meeting)| matches!(meeting, Ruling::Stuck(_)));
+        let is_rated = meetings.iter().all(|(_, meeting)| self.has_failed(meeting));
         if rulings.is_empty() && is_rated && training.settled >= training.spec.generations {
             rulings.push(Ruling::Go(training.settled, TrainingStep::End));
         }

@@ -180,3 +180,17 @@ fn a_training_that_waits_for_a_replay_says_so() {
     let reason = "t.g2.train waits until the lost shards of g1 are played again";
     assert!(world.why().contains(reason), "{}", world.why());
 }
+
+#[test]
+fn a_training_does_not_end_without_the_ratings_that_lack_room() {
+    let mut world = Loop::new(spec(Order::Lockstep(0), 1), 5);
+    world.until(|training| training.settled == 1);
+    world.bench.machine.bounds.catalog.blobs = world.bench.machine.catalog().blobs().len();
+    assert_eq!(world.rest().state, TrainingState::Running);
+    world.bench.machine.bounds.catalog.blobs += 10;
+    let training = world.rest();
+    assert_eq!(
+        (training.state, training.generations[1].meetings.len()),
+        (TrainingState::Complete, 1)
+    );
+}
