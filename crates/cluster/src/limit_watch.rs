@@ -19,7 +19,7 @@ impl LimitWatch {
     /// Whether this use is news. It counts as announced afterwards.
     pub fn is_news(&mut self, usage: &LimitUsage) -> bool {
         let announced = self.0.entry(usage.limit).or_default();
-        let current = level(usage.percent());
+        let current = if usage.is_reached() { 100 } else { level(usage.percent()) };
         let is_news = current > *announced;
         *announced = current.max((*announced).min(level(usage.percent() + HYSTERESIS_PERCENT)));
         is_news

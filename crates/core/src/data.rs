@@ -22,7 +22,6 @@ use serde::{Deserialize, Serialize};
 
 pub use self::blob_map::{BlobMap, BlobSet};
 use self::holders::Holdings;
-pub(crate) use self::holders::no_room_for_blobs;
 pub use self::holders::{Differences, Holders};
 use self::parts::Retainers;
 use self::retention::Retention;

@@ -8,8 +8,13 @@ use serde::{Deserialize, Serialize};
 
 /// From this percentage of a limit on, people are warned.
 pub const NEAR_PERCENT: u64 = 80;
+/// A limit counts as reached when less than one of so many parts is left. That is room for some of the largest requests.
+const MARGIN_PART: u64 = 1_000;
 /// The users of a limit that a warning names.
 pub const USERS_NAMED_MAX: usize = 3;
+
+/// The advice in a refusal.
+pub(crate) const SEE_STATUS: &str = "`ringrift status` names the largest users and the remedy";
 
 /// A limit that all users of a cluster share. The [constants](crate::limits) have the reasons.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -158,10 +163,10 @@ impl LimitUsage {
         self.percent() >= NEAR_PERCENT
     }
 
-    /// Whether there is no room left.
+    /// Whether there is next to no room left. A request is refused as a whole, so the use may never get to the limit itself.
     #[must_use]
     pub const fn is_reached(&self) -> bool {
-        self.used >= self.most
+        self.used >= self.most - self.most / MARGIN_PART
     }
 
     /// A sentence without the remedy, such as `the cluster has 82 of at most 100 Trainings (82 %); the largest users are queue lab (70)`.

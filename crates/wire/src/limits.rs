@@ -19,6 +19,8 @@ pub struct NearLimit {
     pub used: u64,
     /// The amount at which work stops.
     pub most: u64,
+    /// Whether next to no room is left, so that work stops now.
+    pub reached: bool,
     /// Its largest users, counted up to a minute ago. Routes that need no token name none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub users: Vec<LimitUser>,
@@ -35,12 +37,4 @@ pub struct LimitUser {
     pub name: String,
     /// Its amount. A blob counts for each of its users.
     pub used: u64,
-}
-
-impl NearLimit {
-    /// Whether there is no room left.
-    #[must_use]
-    pub const fn is_reached(&self) -> bool {
-        self.used >= self.most
-    }
 }

@@ -67,7 +67,7 @@ pub(super) fn of_blobs(BlobsAtRisk { lost, message, .. }: BlobsAtRisk, status: &
 }
 
 pub(super) fn of_limit(near: NearLimit) -> Finding {
-    if near.is_reached() {
+    if near.reached {
         Topic::Limits.failed(near.message, &near.remedy)
     } else {
         Topic::Limits.warning(near.message, &near.remedy)

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Blob, BlobId, BlobMap, Catalog, DigestRange};
 use crate::id::NodeId;
+use crate::limit_usage::SEE_STATUS;
 use crate::limits;
 use crate::time::Moment;
 
@@ -139,7 +140,7 @@ impl Catalog {
     ) -> Result<(), String> {
         let new = blobs.iter().filter(|(id, _)| !self.blobs.contains_key(id)).count();
         if self.blobs.len() + new > most {
-            return Err(no_room_for_blobs(most));
+            return Err(format!("has no room: the cluster keeps {most} blobs. {SEE_STATUS}"));
         }
         for (id, bytes) in blobs {
             let first =
@@ -169,11 +170,4 @@ impl Catalog {
             }
         }
     }
-}
-
-/// The problem of a full catalog.
-pub(crate) fn no_room_for_blobs(most: usize) -> String {
-    format!(
-        "has no room: the cluster keeps {most} blobs. `ringrift status` names their largest users and the remedy"
-    )
 }

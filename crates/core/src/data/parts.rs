@@ -9,6 +9,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use super::{BlobId, BlobMap, Catalog};
+use crate::limit_usage::SEE_STATUS;
 
 /// The parts of one blob, in order.
 pub(super) type Parts = Arc<[BlobId]>;
@@ -88,7 +89,7 @@ impl Catalog {
         let new = parts.iter().filter(|id| !all.contains(id)).count();
         if self.part_count() + new > most {
             return Err(format!(
-                "has no room: all blobs together may have {most} parts. `ringrift status` names their largest users and the remedy"
+                "has no room: all blobs together may have {most} parts. {SEE_STATUS}"
             ));
         }
         for part in parts {

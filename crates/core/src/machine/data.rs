@@ -14,6 +14,7 @@ use crate::command::{
 use crate::data::{BlobId, Catalog, DataChange, DataWord, Placement};
 use crate::event::Event;
 use crate::id::{NodeId, RunId};
+use crate::limit_usage::LimitUsage;
 use crate::queue::item::Item;
 use crate::run::RunSpec;
 use crate::run::games::PackedGames;
@@ -109,21 +110,22 @@ impl Machine {
         spec
     }
 
+    fn is_catalog_full(&self) -> bool {
+        self.catalog_usages().iter().any(LimitUsage::is_reached)
+    }
+
     pub(super) fn change_data(&mut self, change: &DataChange) -> Result<Reply, Refusal> {
         let room = self.catalog_limits();
+        let was_full = self.is_catalog_full();
         let catalog = Arc::make_mut(&mut self.facts.catalog);
         let lost = catalog.lost().len();
         let alarm = catalog.alarm();
         let isolated = catalog.isolates();
-        let was_full = catalog.blobs().len() >= room.blobs;
         catalog.apply(change, self.facts.now, room).map_err(|problem| invalid("data", problem))?;
         if catalog.lost().len() < lost {
             self.end_waits_for_holders();
         }
-        if was_full
-            && self.facts.catalog.blobs().len() < room.blobs
-            && self.facts.format >= FORMAT_12
-        {
+        if was_full && !self.is_catalog_full() && self.facts.format >= FORMAT_12 {
             self.retry_trainings();
         }
         if self.facts.catalog.isolates() && !isolated {

@@ -75,18 +75,27 @@ impl Machine {
         ]
     }
 
+    /// That of the cluster or of a namespace, whichever is closer to its limit.
     fn result_usage(&self) -> LimitUsage {
-        let mut usage = LimitUsage {
+        let of_bytes = |(used, most)| LimitUsage {
             limit: ClusterLimit::ResultBytes,
-            used: self.index.results.total(),
-            most: self.bounds.task_bytes,
+            used,
+            most,
             users: Vec::new(),
         };
-        if usage.is_near() {
-            let ended = self.index.ended.iter().filter_map(|(_, id)| self.run(id));
-            usage.used = usage.used.saturating_sub(ended.map(results::bytes_of).sum());
+        let kept = &self.index.results;
+        let most = self.bounds.task_bytes;
+        let rough = of_bytes((kept.total(), most));
+        // No namespace is near its share then, and the ended runs need not be read.
+        if kept.total() < most / 2 {
+            return rough;
         }
-        usage
+        let usages = kept.usages(most, |id| self.run(id).map_or(0, results::bytes_of));
+        usages
+            .into_iter()
+            .map(of_bytes)
+            .max_by_key(|usage| (usage.is_reached(), usage.percent()))
+            .unwrap_or(rough)
     }
 }
 
@@ -134,7 +143,10 @@ impl Frozen {
                 one_each(&mut kinds.into_iter().map(|(queue, _, _)| of_queue(queue)))
             }
             L::Arrays => {
-                one_each(&mut facts.arrays.values().map(|array| of_queue(&array.request.queue)))
+                let unfinished = facts.arrays.values().filter(|array| {
+                    array.ended.completed + array.ended.dead + array.ended.cancelled < array.count
+                });
+                one_each(&mut unfinished.map(|array| of_queue(&array.request.queue)))
             }
             L::Runs => one_each(&mut lasting_runs.map(|run| of_queue(&run.queue))),
             L::WaitingRuns => {

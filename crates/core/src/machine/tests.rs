@@ -12,6 +12,7 @@ mod events;
 mod health;
 mod items;
 mod lapses;
+mod limit_usage;
 mod locks;
 mod members;
 mod nodes;

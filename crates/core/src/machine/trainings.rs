@@ -16,9 +16,10 @@ use alloc::vec::Vec;
 
 use super::{Machine, invalid};
 use crate::command::{Command, FORMAT_10, FORMAT_11, FORMAT_WITH_TRAINING_FIXES, Refusal, Reply};
-use crate::data::{BlobId, DataChange, DataWord, no_room_for_blobs};
+use crate::data::{BlobId, DataChange, DataWord};
 use crate::event::{Event, TrainingNews};
 use crate::id::{NodeId, Owner, QueueName, RunId};
+use crate::limit_usage::{LimitUsage, SEE_STATUS};
 use crate::plan::training::Planner;
 use crate::queue::item::Needs;
 use crate::queue::pool;
@@ -57,12 +58,11 @@ impl Machine {
         };
         let find = |id: &RunId| self.run(id);
         let mut runs = self.runs_for(&training.queue, now, &find);
-        let [blobs, parts] = self.catalog_usages();
+        let usages = self.catalog_usages();
         // Its tasks would work, and then fail to store their outputs.
-        if blobs.is_reached() {
-            runs.refusal.get_or_insert_with(|| {
-                invalid("data", no_room_for_blobs(self.catalog_limits().blobs))
-            });
+        if let Some(full) = usages.iter().find(|usage| usage.is_reached()) {
+            let problem = format!("has no room: {}. {SEE_STATUS}", full.in_words());
+            runs.refusal.get_or_insert(invalid("data", problem));
         }
         ask(&Planner {
             training,
@@ -74,7 +74,7 @@ impl Machine {
             },
             is_failing: &|run| self.is_failing(training, run, now),
             catalog: &self.facts.catalog,
-            is_short_of_blobs: blobs.is_near() || parts.is_near(),
+            is_short_of_blobs: usages.iter().any(LimitUsage::is_near),
             trainers: &|needs, shards| self.trainers(needs, shards),
             format: self.facts.format,
         })

@@ -116,7 +116,7 @@ fn of_cluster(status: &Status, made: Made) -> Vec<Need> {
         needs.push(about_nodes(Mark::bad("at risk"), "Data", format!("is at risk: {risk}")));
     }
     needs.extend(status.near_limits.iter().map(|near| {
-        let (mark, state) = if near.is_reached() {
+        let (mark, state) = if near.reached {
             (Mark::bad("full"), "reached")
         } else {
             (Mark::warn("nearly full"), "near")

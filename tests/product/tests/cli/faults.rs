@@ -139,6 +139,7 @@ async fn a_limit_that_is_near_is_shown_with_its_users_but_not_to_strangers() {
     add_kinds(3_277..4_096).await;
     assert_eq!(events(&cluster, "limit_near", 2).await[1]["severity"], "error");
     assert!(status().await.contains("a limit is reached"));
+    assert!(!ringrift(&agent, &["doctor", "--no-tasks"]).await.status.success());
     assert!(ringrift(&agent, &["cancel", "w1"]).await.status.success());
     add_kinds(4_096..4_097).await;
     cluster.stop().await;

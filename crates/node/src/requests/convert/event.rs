@@ -396,7 +396,7 @@ fn on_node(node: &str, incident: &Incident) -> Value {
             })
         }
         Incident::NearLimit(usage) => {
-            let NearLimit { limit, used, most, message, remedy, users: _ } =
+            let NearLimit { limit, used, most, message, remedy, reached: _, users: _ } =
                 super::near_limits::near_limit(usage);
             json!({ "limit": limit, "used": used, "most": most, "message": message, "remedy": remedy })
         }

@@ -13,6 +13,7 @@ pub fn near_limit(usage: &LimitUsage) -> NearLimit {
         limit: name.to_owned(),
         used: usage.used,
         most: usage.most,
+        reached: usage.is_reached(),
         users: users.collect(),
         message: usage.in_words(),
         remedy: remedy.to_owned(),

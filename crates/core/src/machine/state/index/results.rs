@@ -8,6 +8,7 @@
 
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::vec::Vec;
 
 use crate::id::RunId;
 use crate::run::Run;
@@ -16,6 +17,10 @@ use crate::time::Moment;
 /// The namespace of the pool of a run. All runs without a pool share the empty one.
 fn namespace_of(pool: Option<&str>) -> &str {
     pool.and_then(|pool| pool.split_once(':')).map_or("", |(namespace, _)| namespace)
+}
+
+const fn namespace_limit(limit: u64) -> u64 {
+    limit / 4 * 3
 }
 
 /// The bytes that count for a run.
@@ -75,7 +80,7 @@ impl KeptResults {
     pub(in crate::machine) fn room(&self, pool: Option<&str>, more: u64, limit: u64) -> ResultRoom {
         let namespace = namespace_of(pool);
         let own = self.held(namespace_of(pool));
-        let giver = if !namespace.is_empty() && own.saturating_add(more) > limit / 4 * 3 {
+        let giver = if !namespace.is_empty() && own.saturating_add(more) > namespace_limit(limit) {
             self.ended.get(namespace)
         } else if self.total.saturating_add(more) > limit {
             self.ended.iter().max_by_key(|(other, _)| self.held(other)).map(|(_, ended)| ended)
@@ -85,6 +90,27 @@ impl KeptResults {
         giver
             .and_then(BTreeSet::first)
             .map_or(ResultRoom::None, |(_, oldest)| ResultRoom::After(oldest.clone()))
+    }
+
+    /// The bytes that count towards `limit`, and those that count towards the share of each namespace, each with their own limit.
+    /// `ended_bytes` tells the bytes of an ended run, which makes room by itself.
+    pub(in crate::machine) fn usages(
+        &self,
+        limit: u64,
+        ended_bytes: impl Fn(&RunId) -> u64,
+    ) -> Vec<(u64, u64)> {
+        let mut usages = Vec::new();
+        let mut total = 0;
+        for (namespace, held) in &self.bytes {
+            let ended = self.ended.get(namespace).into_iter().flatten();
+            let lasting = held.saturating_sub(ended.map(|(_, id)| ended_bytes(id)).sum());
+            total += lasting;
+            if !namespace.is_empty() {
+                usages.push((lasting, namespace_limit(limit)));
+            }
+        }
+        usages.push((total, limit));
+        usages
     }
 
     pub(in crate::machine) const fn total(&self) -> u64 {
