@@ -110,9 +110,11 @@ impl Planner<'_> {
     pub(super) fn release(&self) -> Option<Ruling> {
         let training = self.training;
         let window = &training.spec.window;
-        let is_updated =
-            training.revisions.iter().any(|revision| revision.replaced.window != *window);
-        if !self.is_short_of_blobs || !is_updated || self.format < FORMAT_12 {
+        let has_shrunk = training.revisions.iter().any(|revision| {
+            let old = &revision.replaced.window;
+            old.positions_min > window.positions_min || old.positions_max > window.positions_max
+        });
+        if !self.is_short_of_blobs || !has_shrunk || self.format < FORMAT_12 {
             return None;
         }
         let next = (training.settled + 1).min(training.next_generation().checked_sub(1)?);
