@@ -40,7 +40,7 @@ impl Placing {
 }
 
 impl Data {
-    pub(super) fn now(&self) -> Duration {
+    pub(crate) fn now(&self) -> Duration {
         self.connections().clock.monotonic()
     }
 

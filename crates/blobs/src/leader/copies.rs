@@ -21,6 +21,8 @@ use crate::leader::{SearchInputs, change_data, versioned_facts};
 
 /// Time between two searches for blobs with too few copies.
 const COPY_PERIOD: Duration = Duration::from_secs(5);
+/// While nothing changes, as when no node has room, copies are tried again after so many times the length of their search.
+const RETRY_PAUSE_FACTOR: u32 = 200;
 /// Copies that are on their way at once.
 const COPIES_AT_ONCE_MAX: usize = 8;
 /// A pass ends after so many blobs in a row without a new copy: a full lasting node refuses thousands.
@@ -48,12 +50,12 @@ pub(super) async fn copy(consensus: &Consensus, data: &Data) {
     }
 }
 
-/// Returns the first error. `settled` has the inputs of the last search that found nothing to copy.
+/// Returns the first error. `settled` has the inputs of the last search, and the time until which they need no other.
 async fn copy_once(
     consensus: &Consensus,
     data: &Data,
     copying: &mut Copying,
-    settled: &mut Option<SearchInputs>,
+    settled: &mut Option<(SearchInputs, Duration)>,
 ) -> Option<String> {
     let (facts, version) = versioned_facts(consensus, data);
     if facts.catalog().blobs().is_empty() {
@@ -65,7 +67,8 @@ async fn copy_once(
         let _next_pass =
             change_data(consensus, vec![DataChange::SetLasting { nodes: lasting.clone() }]).await;
     }
-    if settled.as_ref() == Some(&inputs) {
+    let begun = data.now();
+    if settled.as_ref().is_some_and(|(known, until)| *known == inputs && begun < *until) {
         return None;
     }
     let alive = inputs.alive.clone();
@@ -83,9 +86,8 @@ async fn copy_once(
     if let Some(incident) = incident {
         record_incident(consensus, data.node_id(), incident).await;
     }
-    if short.is_empty() {
-        *settled = Some(inputs.clone());
-    }
+    let pause = data.now().saturating_sub(begun) * RETRY_PAUSE_FACTOR;
+    *settled = Some((inputs.clone(), if short.is_empty() { Duration::MAX } else { begun + pause }));
     let one = |blob: Shortfall| async move {
         let nodes = data.nodes_that_reach(&blob.holders);
         let sites = Sites { nodes, lasting: lasting.clone(), store: StoreUse::Never };

@@ -10,13 +10,18 @@ use ringrift_consensus::{Consensus, aside};
 use ringrift_core::command::{Command, Refusal};
 use ringrift_core::event::{Duty, Incident};
 use ringrift_core::id::RunId;
+use ringrift_core::machine::Machine;
 use ringrift_core::plan::optimization::OptimizationPlan;
 use ringrift_core::plan::training::Move;
+use ringrift_core::time::Span;
+use ringrift_core::training::TrainingState;
 
 use crate::requests::StepProblems;
 
 /// The end of a run is an event, and wakes the planners at once. Their rules about time are looked at this often.
 const LOOK_PERIOD: Duration = Duration::from_secs(1);
+/// While the log stands still, a paused or complete Training is looked at only this often. A look may read its whole window.
+const REST_MAX: Span = Span::seconds(300);
 /// The shortest pause of idle planners, however many events come.
 const PAUSE_MIN: Duration = Duration::from_millis(10);
 
@@ -31,6 +36,16 @@ impl Loop {
         let (Self::Training(id) | Self::Optimization(id)) = self;
         id
     }
+
+    fn rests(&self, machine: &Machine) -> bool {
+        let training = machine.trainings().get(self.id());
+        training.is_some_and(|training| training.state != TrainingState::Running)
+    }
+}
+
+fn all_loops(machine: &Machine) -> Vec<Loop> {
+    let trainings = machine.trainings().keys().cloned().map(Loop::Training);
+    trainings.chain(machine.optimizations().keys().cloned().map(Loop::Optimization)).collect()
 }
 
 /// Steps all loops while this agent leads. Returns when consensus has stopped.
@@ -38,17 +53,25 @@ pub(super) async fn step(consensus: &Consensus, data: &Data, shared: &StepProble
     let mut events = consensus.last_event();
     let mut problems = BTreeMap::<RunId, String>::new();
     let mut health = DutyHealth::new(Duty::Planner);
+    let mut last_whole_look = None;
     while leads(consensus).await {
         events.borrow_and_update();
-        let loops: Vec<Loop> = consensus.read(|machine| {
-            let trainings = machine.trainings().keys().cloned().map(Loop::Training);
-            trainings
-                .chain(machine.optimizations().keys().cloned().map(Loop::Optimization))
-                .collect()
-        });
+        let (loops, applied) = consensus.read(|machine| (all_loops(machine), machine.applied()));
+        let now = consensus.next_moment();
+        let is_unchanged = last_whole_look
+            .is_some_and(|(position, at)| position == applied && now.since(at) < REST_MAX);
+        if !is_unchanged {
+            last_whole_look = Some((applied, now));
+        }
         problems.retain(|id, _| loops.iter().any(|known| known.id() == id));
         let mut has_moved = false;
         for it in &loops {
+            if is_unchanged
+                && !problems.contains_key(it.id())
+                && consensus.read(|machine| it.rests(machine))
+            {
+                continue;
+            }
             match one_step(consensus, data, it).await {
                 Ok(moved) => {
                     problems.remove(it.id());
