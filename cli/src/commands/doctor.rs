@@ -67,6 +67,8 @@ pub(super) async fn passive(client: &Client, status: Option<&Status>) -> Vec<Fin
     findings.retain(|finding| !matches!(finding.check, Topic::Settings | Topic::Store));
     if let Some(status) = status {
         findings.extend(of_cluster(client, status, &flags, false).await.unwrap_or_default());
+        // These name locks and their owners. The status has the same figures.
+        findings.retain(|finding| finding.check != Topic::Limits);
     }
     findings
 }

@@ -1,4 +1,4 @@
-//! Judges the views of a cluster. The findings go into bug reports, so they quote no text of a user.
+//! Judges the views of a cluster. The findings go into bug reports, so they quote no text of a user, except those of limits.
 
 use ringrift_wire::doctor::{Finding, Topic};
 use ringrift_wire::limits::NearLimit;
