@@ -49,7 +49,7 @@ fn only_runs_that_cannot_make_room_count() {
 fn a_namespace_is_warned_of_its_own_share_of_the_results() {
     let mut bench = Bench::with_nodes(&[]);
     let RunSpec::Job(mut spec) = job() else { panic!("a Job") };
-    spec.needs.capabilities.insert("pool:team:gpu".to_owned());
+    spec.needs.capabilities.insert("pool team:gpu".to_owned());
     submit(&mut bench, "sweep", RunSpec::Job(spec));
     let run = "sweep".parse().unwrap();
     let bytes = results::bytes_of(bench.machine.run(&run).unwrap());
