@@ -378,6 +378,7 @@ class _NearLimit(TypedDict):
     limit: str
     message: str
     most: int
+    reached: bool
     remedy: str
     used: int
 
