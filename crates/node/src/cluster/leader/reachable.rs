@@ -15,8 +15,8 @@ use ringrift_wire::problem::{Code, Problem};
 
 /// Time between two probes, and the timeout of one. A voter looks for its leader for two seconds.
 const PROBE_PERIOD: Duration = Duration::from_secs(5);
-/// Only the leader replies to it, from memory.
-const PROBE_PATH: &str = "/cluster/store";
+/// Only the leader replies to it. Without `brief` it would search all blobs.
+const PROBE_PATH: &str = "/cluster/store?brief=true";
 
 /// Returns when consensus has stopped.
 pub fn stay_reachable<'a>(consensus: Option<&'a Consensus>, peers: &'a Peers) -> BoxFuture<'a, ()> {
