@@ -57,21 +57,9 @@ class Cluster:
         return [1024 * int(re.findall(rf"{field}:\s*(\d+)", text)[0]) for text in texts]
 
     def fill(self) -> list[str]:
-        """Returns the keys that the blobs would have in a store. Their files are links, which all agents share and never read."""
+        """Returns the keys that the blobs would have in a store."""
         chance = random.Random(1)
         names = [chance.randbytes(32).hex() for _ in range(self.count)]
-        files = self.directory / "blobs"
-        files.mkdir()
-        for number, name in enumerate(names):
-            if number % LINKS_MAX == 0:
-                (files / name).write_bytes(b"x")
-            else:
-                os.link(files / names[number - number % LINKS_MAX], files / name)
-        for node in range(NODES):
-            data = self.directory / f"{node}/ringrift/data"
-            data.mkdir(exist_ok=True)
-            (data / "blobs").symlink_to(files)
-
         connection = http.client.HTTPConnection(self.agents.addresses[self.leader()])
         headers = {"x-ringrift-auth": self.agents.token.read_text().split()[0], "content-type": "application/json"}
 
@@ -89,8 +77,23 @@ class Cluster:
                 manifest, *parts = digests[start : start + DIRECTORY_BLOBS]
                 send("POST", f"/data/{manifest}/parts", {"blobs": parts})
                 send("PUT", f"/data/{manifest}/name", {"name": f"directory-{first + start}"})
+        self.link_files(names)
         cluster_id = json.loads(self.run("cluster", "members", "--json"))["cluster_id"]
         return [f"lab/{cluster_id}/blobs/{name}" for name in names]
+
+    def link_files(self, names: list[str]) -> None:
+        """All agents share them. They come last, since an agent that was asked for a copy would find their bytes wrong."""
+        files = self.directory / "blobs"
+        files.mkdir()
+        for number, name in enumerate(names):
+            if number % LINKS_MAX == 0:
+                (files / name).write_bytes(b"x")
+            else:
+                os.link(files / names[number - number % LINKS_MAX], files / name)
+        for node in range(NODES):
+            data = self.directory / f"{node}/ringrift/data"
+            data.mkdir(exist_ok=True)
+            (data / "blobs").symlink_to(files)
 
     def run(self, *command: str) -> str:
         done = self.agents.type(*command)
@@ -130,6 +133,11 @@ class Cluster:
             server.kill()
             server.wait()
 
+    def check_holders(self) -> None:
+        page = json.loads(self.run("data", "ls", "--json"))
+        assert (page["count"], page["lost"]) == (self.count, 0)
+        assert all(len(blob["holders"]) == NODES for blob in page["blobs"])
+
     def measure_backup(self) -> None:
         log = self.directory / "s3.log"
         known = log.stat().st_size
@@ -145,6 +153,7 @@ class Cluster:
         self.figures["requests"] = sum(words[0] == "bytes" for words in lines)
         self.figures["manifests"] = sum(words[1] == "get" and words[-1].endswith(".json") for words in lines)
         assert json.loads(self.run("status", "--json"))["store"]["stored"] == self.count
+        self.check_holders()
 
 
 def measure_idle(clusters: list[Cluster], title: str) -> None:
@@ -202,6 +211,8 @@ def main() -> None:
         clusters = [Cluster(stack.enter_context(Agents(directory / str(size), slots=1)), size) for size in sizes]
         keys = [cluster.fill() for cluster in clusters]
         measure_idle(clusters, "idle")
+        for cluster in clusters:
+            cluster.check_holders()
         for cluster, its_keys in zip(clusters, keys):
             stack.enter_context(cluster.with_store(its_keys))
         measure_idle(clusters, "idle with store")
