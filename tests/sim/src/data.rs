@@ -287,6 +287,11 @@ mod tests {
     }
 
     #[test]
+    fn an_old_checkpoint_may_go_while_the_store_lacks_a_part_of_it() {
+        assert_eq!(Fleet::new(1920, None).play(), Ok(()));
+    }
+
+    #[test]
     fn rules_that_lose_data_are_caught() {
         for (flaw, finding) in [
             (Flaw::Format10, "which absent nodes have"),

@@ -87,7 +87,10 @@ impl Fleet {
             task.checkpoints.iter().enumerate().rev().take_while(|(_, it)| Some(it[0]) != tree);
         for (age, (number, blobs)) in newer.enumerate() {
             // Only the newest checkpoint in the store stays in the history, and it may be damaged.
-            let is_excused = age >= CHECKPOINTS_KEPT && !self.store.ever_damaged.is_empty();
+            let has_damage = !self.store.ever_damaged.is_empty();
+            // One whose shared part had vanished may have been dropped before that part came back.
+            let was_incomplete = blobs.iter().any(|id| self.store.vanished.contains(id));
+            let is_excused = age >= CHECKPOINTS_KEPT && (has_damage || was_incomplete);
             if is_excused
                 || !blobs.iter().all(|id| self.is_stored_or_on(*id, |_| age < CHECKPOINTS_KEPT))
             {

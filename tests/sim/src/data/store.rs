@@ -42,8 +42,8 @@ pub(super) struct Store {
     /// Listed objects with wrong bytes, and all that ever had them.
     pub(super) damaged: BTreeSet<BlobId>,
     pub(super) ever_damaged: BTreeSet<BlobId>,
-    /// The objects that went when it was emptied, and have not come back.
-    vanished: BTreeSet<BlobId>,
+    /// The objects that went when it was emptied. Some have come back.
+    pub(super) vanished: BTreeSet<BlobId>,
     backups: VecDeque<Backup>,
     pub(super) rival: Option<Rival>,
     /// The time of the first announced backup under the cluster's id.
@@ -99,7 +99,6 @@ impl Store {
     /// An object that is there stays, even a damaged one.
     pub(super) fn put(&mut self, id: BlobId) {
         self.blobs.insert(id, 1);
-        self.vanished.remove(&id);
     }
 
     pub(super) fn change_leader(&mut self) {
@@ -208,7 +207,9 @@ impl Fleet {
             }
             // A store that had few objects when it was emptied may have grown beyond a slice. Later slices find the others.
             if self.store.blobs.len() >= self.store.slice_objects {
-                backup.needed.retain(|id| listing.covers(id) || !self.store.vanished.contains(id));
+                backup.needed.retain(|id| {
+                    listing.covers(id) || self.store.has(*id) || !self.store.vanished.contains(id)
+                });
             }
             backup.history.manifest.blobs = round.needed;
             let created = backup.history.name.created;
