@@ -1,5 +1,6 @@
-"""The memory, the idle CPU time and a backup's traffic with large catalogs. `make bench-catalog` runs this, and it writes a page.
+"""The memory, the idle CPU time and a backup's traffic with large catalogs.
 
+`make bench-catalog` runs this, and it writes a page.
 usage: catalog.py PAGE [BLOBS...]
 """
 
@@ -61,7 +62,8 @@ class Cluster:
         chance = random.Random(1)
         names = [chance.randbytes(32).hex() for _ in range(self.count)]
         connection = http.client.HTTPConnection(self.agents.addresses[self.leader()])
-        headers = {"x-ringrift-auth": self.agents.token.read_text().split()[0], "content-type": "application/json"}
+        secret = self.agents.token.read_text().split()[0]
+        headers = {"x-ringrift-auth": secret, "content-type": "application/json"}
 
         def send(method: str, path: str, body: Any) -> None:
             connection.request(method, path, json.dumps(body), headers)
@@ -229,11 +231,14 @@ def main() -> None:
 
 `make bench-catalog` writes this page. Do not edit it.
 
-Three clusters of {NODES} voters share one machine with {hardware()}. Each voter holds all blobs of its cluster, which form \
-named directories of {DIRECTORY_BLOBS} blobs each. The digests are made up, and the files are links that no agent reads. \
-The store is a stand-in for S3 on the same machine, and has all blobs. Traffic counts the bodies of requests and replies.
+Three clusters of {NODES} voters share one machine with {hardware()}. \
+Each voter holds all blobs of its cluster, which form named directories of {DIRECTORY_BLOBS} blobs each. \
+The digests are made up, and the files are links that no agent reads. \
+The store is a stand-in for S3 on the same machine, and has all blobs. \
+Traffic counts the bodies of requests and replies.
 
-Memory is the resident size after a restart. Idle time is measured over {IDLE_SECONDS} s, which includes each periodic duty. \
+Memory is the resident size after a restart. \
+Idle time is measured over {IDLE_SECONDS} s, which includes each periodic duty. \
 The figures in parentheses are relative to the smallest cluster.
 
 {figures}

@@ -17,7 +17,7 @@ use crate::AppState;
 use crate::middleware::reply::Answer;
 
 /// The users of a limit are counted again after this time. That may take seconds, and an open page asks every two.
-const USERS_TTL: Duration = Duration::from_secs(60);
+const RECOUNT_PERIOD: Duration = Duration::from_secs(60);
 
 /// The last count of each limit's users.
 #[derive(Debug, Default)]
@@ -51,7 +51,7 @@ pub(crate) async fn with_users(app: AppState) -> Result<Vec<NearLimit>, Failure>
         if known.get(&limit).is_none_or(|count| count.expires <= now) {
             let facts = requests.view_own(Machine::freeze)?;
             let users = requests.compute(move || facts.largest_users(limit)).await?;
-            known.insert(limit, UserCount { expires: now + USERS_TTL, users });
+            known.insert(limit, UserCount { expires: now + RECOUNT_PERIOD, users });
         }
         usage.users.clone_from(&known[&limit].users);
         limits.push(near_limit(&usage));

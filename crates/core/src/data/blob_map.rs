@@ -19,7 +19,7 @@ use super::{BlobId, DigestRange};
 /// The first bits of a digest, which name its page. A million digests have about 250 on each.
 const PAGE_BITS: u32 = 12;
 
-type Page<V> = Arc<BTreeMap<BlobId, V>>;
+type BlobPage<V> = Arc<BTreeMap<BlobId, V>>;
 
 const fn page_of(id: &BlobId) -> u16 {
     u16::from_be_bytes([id.0[0], id.0[1]]) >> (u16::BITS - PAGE_BITS)
@@ -29,7 +29,7 @@ const fn page_of(id: &BlobId) -> u16 {
 #[derive(Clone, PartialEq, Eq)]
 pub struct BlobMap<V> {
     /// None is empty.
-    pages: Arc<BTreeMap<u16, Page<V>>>,
+    pages: Arc<BTreeMap<u16, BlobPage<V>>>,
     len: usize,
 }
 

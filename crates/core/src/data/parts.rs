@@ -12,7 +12,7 @@ use super::{BlobId, BlobMap, Catalog};
 use crate::limit_usage::SEE_STATUS;
 
 /// The parts of one blob, in order.
-pub(super) type Parts = Arc<[BlobId]>;
+pub(super) type PartList = Arc<[BlobId]>;
 
 /// The number of blobs that retain each part, and the sum of these numbers.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -22,7 +22,7 @@ pub(super) struct Retainers {
 }
 
 impl Retainers {
-    pub(super) fn of(all: &BlobMap<Parts>) -> Self {
+    pub(super) fn of(all: &BlobMap<PartList>) -> Self {
         let mut retainers = Self::default();
         for part in all.values().flat_map(|parts| parts.iter()) {
             retainers.add(*part);

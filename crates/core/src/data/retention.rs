@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
-use super::parts::Parts;
+use super::parts::PartList;
 use super::{BlobId, BlobMap, Catalog, StoreRecord};
 use crate::id::QueueName;
 use crate::limits;
@@ -17,7 +17,7 @@ use crate::time::Moment;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Retention {
     /// It has no cycle, and all of its blobs are in the catalog.
-    pub(super) parts: BlobMap<Parts>,
+    pub(super) parts: BlobMap<PartList>,
     /// Each queue has its own names, so that it cannot release a blob that others keep.
     uploads: BTreeMap<QueueName, BlobMap<Option<String>>>,
     /// In bytes, for the queues that do not have the default.

@@ -44,7 +44,8 @@ def listing(query: dict[str, str]) -> str:
     keys = [key for key in KEYS[first : first + PAGE_KEYS + 1] if key.startswith(prefix)]
     page = keys[:PAGE_KEYS]
     print("listed", len(page), flush=True)
-    facts = f'<LastModified>2026-01-01T00:00:00.000Z</LastModified><ETag>"{32 * "1"}"</ETag><StorageClass>STANDARD</StorageClass>'
+    facts = "<LastModified>2026-01-01T00:00:00.000Z</LastModified><StorageClass>STANDARD</StorageClass>"
+    facts += f'<ETag>"{32 * "1"}"</ETag>'
     rows = "".join(f"<Contents><Key>{key}</Key><Size>{len(OBJECTS[key])}</Size>{facts}</Contents>" for key in page)
     if len(keys) > PAGE_KEYS:
         rows += f"<IsTruncated>true</IsTruncated><NextContinuationToken>{page[-1]}</NextContinuationToken>"
