@@ -84,7 +84,7 @@ class Cluster:
         return [f"lab/{cluster_id}/blobs/{name}" for name in names]
 
     def link_files(self, names: list[str]) -> None:
-        """All agents share them. They come last, since an agent that was asked for a copy would find their bytes wrong."""
+        """All agents share them. They come last, since a request for a copy would find their bytes wrong."""
         files = self.directory / "blobs"
         files.mkdir()
         for number, name in enumerate(names):

@@ -87,7 +87,7 @@ pub struct HttpPort {
     /// The pages of the last seconds.
     pages: pages::Recent,
     known_outputs: v1::uploads::KnownOutputs,
-    limit_users: v1::limits::LimitUsers,
+    limit_users: v1::limit_usage::LimitUsers,
     row_files: RowFiles,
     pub(crate) surveys: v1::reports::jobs::Surveys,
     /// Codes that have logged a browser in.
@@ -147,7 +147,7 @@ impl AppState {
             pages: pages::Recent::default(),
             row_files: RowFiles::default(),
             known_outputs: v1::uploads::KnownOutputs::default(),
-            limit_users: v1::limits::LimitUsers::default(),
+            limit_users: v1::limit_usage::LimitUsers::default(),
             surveys: v1::reports::jobs::Surveys::default(),
             used_codes: login::UsedCodes::default(),
             openapi: OnceLock::new(),

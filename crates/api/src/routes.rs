@@ -21,9 +21,9 @@ use crate::middleware::{auth, forward};
 use crate::pages::{self, login};
 use crate::v1::{
     self, access, admin, artifacts, backup, claims, cluster, curves, data, elo, events, games,
-    gossip, health, isolation, limits, locks, logs, members, metrics, modes, notify, optimizations,
-    pools, provenance, queue, queue_settings, raft, relay, reports, runs, sessions, stream, swim,
-    tasks, trainings, uploads, work,
+    gossip, health, isolation, limit_usage, locks, logs, members, metrics, modes, notify,
+    optimizations, pools, provenance, queue, queue_settings, raft, relay, reports, runs, sessions,
+    stream, swim, tasks, trainings, uploads, work,
 };
 
 type Methods = UtoipaMethodRouter<AppState>;
@@ -153,7 +153,7 @@ pub(crate) fn table(app: &AppState) -> OpenApiRouter<AppState> {
         .routes(t.leader(routes!(members::add)))
         .routes(t.leader(routes!(cluster::transfer)))
         .routes(t.leader(routes!(cluster::remove)))
-        .routes(t.replica(routes!(limits::list)))
+        .routes(t.replica(routes!(limit_usage::list)))
         .routes(t.local(routes!(cluster::snapshot)))
         .routes(t.local(routes!(backup::take)))
         .merge(data_and_loops(&t))

@@ -15,7 +15,7 @@ pub(crate) mod games;
 pub(crate) mod gossip;
 pub(crate) mod health;
 pub(crate) mod isolation;
-pub(crate) mod limits;
+pub(crate) mod limit_usage;
 pub(crate) mod locks;
 pub mod logs;
 pub(crate) mod members;

@@ -18,7 +18,7 @@ use super::{Shown, of_runs, shown};
 use crate::AppState;
 use crate::middleware::forward;
 use crate::v1::nodes::{capacities, drained};
-use crate::v1::{elo, limits, queue, queue_settings, raft, status};
+use crate::v1::{elo, limit_usage, queue, queue_settings, raft, status};
 
 /// Events on the overview.
 const LATELY_SHOWN: usize = 6;
@@ -36,7 +36,7 @@ async fn work(app: &AppState) -> Option<WorkStats> {
 async fn overview_with(app: &AppState, insight: Insight<'_>, made: Made) -> Page {
     let mut status = status::status(State(app.clone())).await.0;
     if matches!(insight, Insight::Open { .. })
-        && let Ok(named) = limits::with_users(app.clone()).await
+        && let Ok(named) = limit_usage::with_users(app.clone()).await
     {
         status.near_limits = named;
     }
