@@ -119,7 +119,7 @@ fn of_cluster(status: &Status, made: Made) -> Vec<Need> {
         let (mark, state) = if near.reached {
             (Mark::bad("full"), "reached")
         } else {
-            (Mark::warn("nearly full"), "near")
+            (Mark::warn("filling"), "near")
         };
         about_nodes(
             mark,
