@@ -39,10 +39,10 @@ pub fn lasting_nodes(consensus: &Consensus) -> BTreeSet<NodeId> {
 pub(super) async fn copy(consensus: &Consensus, data: &Data) {
     while leads(consensus).await {
         let mut copying = Copying::default();
-        let mut settled = None;
+        let mut last = None;
         let mut health = DutyHealth::new(Duty::Copier);
         while consensus.leadership().borrow().is_leader {
-            let error = copy_once(consensus, data, &mut copying, &mut settled).await;
+            let error = copy_once(consensus, data, &mut copying, &mut last).await;
             health.update(consensus, data.node_id(), error.as_deref()).await;
             tokio::time::sleep(COPY_PERIOD).await;
         }
@@ -50,12 +50,20 @@ pub(super) async fn copy(consensus: &Consensus, data: &Data) {
     }
 }
 
-/// Returns the first error. `settled` has the inputs of the last search, and the time until which they need no other.
+/// The last pass of the copier.
+struct Pass {
+    inputs: SearchInputs,
+    /// The monotonic time until which the same inputs need no other.
+    holds_until: Duration,
+    error: Option<String>,
+}
+
+/// Returns the first error.
 async fn copy_once(
     consensus: &Consensus,
     data: &Data,
     copying: &mut Copying,
-    settled: &mut Option<(SearchInputs, Duration)>,
+    last: &mut Option<Pass>,
 ) -> Option<String> {
     let (facts, version) = versioned_facts(consensus, data);
     if facts.catalog().blobs().is_empty() {
@@ -68,8 +76,11 @@ async fn copy_once(
             change_data(consensus, vec![DataChange::SetLasting { nodes: lasting.clone() }]).await;
     }
     let begun = data.now();
-    if settled.as_ref().is_some_and(|(known, until)| *known == inputs && begun < *until) {
-        return None;
+    if let Some(pass) = last
+        && pass.inputs == inputs
+        && begun < pass.holds_until
+    {
+        return pass.error.clone();
     }
     let alive = inputs.alive.clone();
     let safe = lasting.clone();
@@ -83,11 +94,11 @@ async fn copy_once(
     });
     let (short, incident, updated) = look.await.ok()?;
     *copying = updated;
+    let pause = data.now().saturating_sub(begun) * RETRY_PAUSE_FACTOR;
+    let holds_until = if short.is_empty() { Duration::MAX } else { begun + pause };
     if let Some(incident) = incident {
         record_incident(consensus, data.node_id(), incident).await;
     }
-    let pause = data.now().saturating_sub(begun) * RETRY_PAUSE_FACTOR;
-    *settled = Some((inputs.clone(), if short.is_empty() { Duration::MAX } else { begun + pause }));
     let one = |blob: Shortfall| async move {
         let nodes = data.nodes_that_reach(&blob.holders);
         let sites = Sites { nodes, lasting: lasting.clone(), store: StoreUse::Never };
@@ -105,6 +116,7 @@ async fn copy_once(
             break;
         }
     }
+    *last = Some(Pass { inputs: inputs.clone(), holds_until, error: first_error.clone() });
     first_error
 }
 
