@@ -54,7 +54,6 @@ use tokio::io::{AsyncRead, AsyncReadExt as _};
 use tokio::sync::{Notify, OwnedMutexGuard, Semaphore, watch};
 use trees::Trees;
 use upload::StoreUploads;
-pub use versions::BlobVersion;
 use versions::Versions;
 
 /// Blocks that are read at once, and as many that are fetched. A check takes 4 MiB of memory.

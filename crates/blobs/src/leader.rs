@@ -50,10 +50,15 @@ impl SearchInputs {
     }
 }
 
-/// The facts, and their version.
+/// The version of the facts, without the cost of a whole copy.
+fn facts_version(consensus: &Consensus, data: &Data) -> u64 {
+    data.facts_version(consensus.read(Machine::blob_facts))
+}
+
+/// The facts for a search, and their version.
 fn versioned_facts(consensus: &Consensus, data: &Data) -> (Frozen, u64) {
     let (frozen, facts) = consensus.read(|machine| (machine.freeze(), machine.blob_facts()));
-    (frozen, data.version_of(facts).facts)
+    (frozen, data.facts_version(facts))
 }
 
 /// Commits changes of the catalog one by one. It leaves out those that the cluster's format does not have yet.

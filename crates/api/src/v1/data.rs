@@ -126,11 +126,7 @@ pub(crate) async fn missing(
     let is_there = |catalog: &Catalog, id: &BlobId| {
         queue.as_ref().is_none_or(|queue| catalog.is_upload_of(queue, id))
             && scope.as_ref().is_none_or(|scope| catalog.belongs_to(scope, id))
-            && (catalog.store().blobs.contains(id)
-                || catalog
-                    .blobs()
-                    .get(id)
-                    .is_some_and(|blob| blob.holders.among(&alive).next().is_some()))
+            && catalog.copies(id, &alive) > 0
     };
     let there = requests
         .view_own(|it| blobs.iter().copied().filter(|id| is_there(it.catalog(), id)).collect())?;
@@ -467,9 +463,10 @@ pub(crate) async fn compare(
     JsonBody(OnDisk { blobs, after, through }): JsonBody<OnDisk>,
 ) -> Answer<Compared> {
     let node = convert::id("node_id", &node_id)?;
-    let (catalog, facts) =
-        app.requests.view(|machine| (Arc::clone(machine.catalog()), machine.blob_facts())).await?;
-    let catalog_version = Some(app.port.data.version_of(facts).records);
+    let catalog = app.requests.view(|machine| Arc::clone(machine.catalog())).await?;
+    let catalog_version = Some(app.port.data.records_version(&catalog));
+    // Every idle node asks for the version with an empty range, which needs no turn among the long readers.
+    let is_empty = blobs.is_empty() && after.is_some() && after == through;
     let compare = move || {
         let on_disk = blobs.iter().map(|text| digest(text)).collect::<Result<_, _>>()?;
         let Differences { unknown, unlisted, missing } =
@@ -478,7 +475,7 @@ pub(crate) async fn compare(
         let to_report = unlisted.into_iter().chain(missing).map(String::from).collect();
         Ok(Json(Compared { unknown, to_report, catalog_version }))
     };
-    app.requests.compute(compare).await?
+    if is_empty { compare() } else { app.requests.compute(compare).await? }
 }
 
 /// For agents: a node that is short of room offers to drop its copies of blobs. The reply names those that it may delete.

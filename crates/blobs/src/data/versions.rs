@@ -2,42 +2,46 @@
 //!
 //! All duties share this one copy of the facts, since an old copy keeps the pages that have changed since.
 
-use std::sync::{MutexGuard, PoisonError};
+use std::sync::{Arc, MutexGuard, PoisonError};
 
+use ringrift_core::data::Catalog;
 use ringrift_core::machine::BlobFacts;
 
 use super::Data;
 
-/// Equal numbers stand for equal facts.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct BlobVersion {
-    /// Of the blobs and their holders.
-    pub records: u64,
-    /// Of those, and of all that needs blobs.
-    pub(crate) facts: u64,
-}
-
+/// Equal numbers stand for equal states.
 pub(super) struct Versions {
-    last: Option<BlobFacts>,
-    version: BlobVersion,
+    last_catalog: Option<Arc<Catalog>>,
+    last_facts: Option<BlobFacts>,
+    /// That of the blobs and their holders.
+    records: u64,
+    /// That of the records and of all that needs blobs.
+    facts: u64,
 }
 
 impl Versions {
     pub(super) fn new() -> Self {
         // Nodes remember a number across elections, so two leaders must not give the same one. JSON keeps 53 bits.
         let records = getrandom::u64().unwrap_or_default() >> 12;
-        Self { last: None, version: BlobVersion { records, facts: 0 } }
+        Self { last_catalog: None, last_facts: None, records, facts: 0 }
     }
 
-    fn number(&mut self, facts: BlobFacts) -> BlobVersion {
-        if !self.last.as_ref().is_some_and(|last| last.has_same_records(&facts)) {
-            self.version.records += 1;
+    fn of_records(&mut self, catalog: &Arc<Catalog>) -> u64 {
+        if self.last_catalog.as_ref().is_none_or(|last| last.blobs() != catalog.blobs()) {
+            self.records += 1;
         }
-        if self.last.as_ref() != Some(&facts) {
-            self.version.facts += 1;
+        self.last_catalog = Some(Arc::clone(catalog));
+        self.records
+    }
+
+    fn of_facts(&mut self, facts: BlobFacts) -> u64 {
+        // Nodes ask only every few minutes, and the catalog of their last question would keep old pages until then.
+        self.of_records(facts.catalog());
+        if self.last_facts.as_ref() != Some(&facts) {
+            self.facts += 1;
         }
-        self.last = Some(facts);
-        self.version
+        self.last_facts = Some(facts);
+        self.facts
     }
 }
 
@@ -46,14 +50,21 @@ impl Data {
         self.0.versions.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// For the leader: the version of these facts.
-    pub fn version_of(&self, facts: BlobFacts) -> BlobVersion {
-        self.versions().number(facts)
+    /// For the leader: the version of the blobs and their holders.
+    pub fn records_version(&self, catalog: &Arc<Catalog>) -> u64 {
+        self.versions().of_records(catalog)
     }
 
-    /// Frees the copy when this agent no longer leads.
+    /// For the leader: the version of these facts.
+    pub(crate) fn facts_version(&self, facts: BlobFacts) -> u64 {
+        self.versions().of_facts(facts)
+    }
+
+    /// Frees the copies when this agent no longer leads.
     pub(crate) fn forget_facts(&self) {
-        self.versions().last = None;
+        let mut versions = self.versions();
+        versions.last_catalog = None;
+        versions.last_facts = None;
     }
 }
 
@@ -93,12 +104,15 @@ mod tests {
         ];
         let mut machine = Machine::default();
         let mut versions = Versions::new();
+        let mut numbers = |machine: &Machine| {
+            [versions.of_records(machine.catalog()), versions.of_facts(machine.blob_facts())]
+        };
         for (index, (command, expected)) in (1..).zip(steps) {
-            let old = versions.number(machine.blob_facts());
+            let old = numbers(&machine);
             let batch = Batch { now: Moment(index), commands: vec![command] };
             machine.apply(Position { term: 1, index }, &batch).remove(0).unwrap();
-            let new = versions.number(machine.blob_facts());
-            assert_eq!([new.records != old.records, new.facts != old.facts], expected, "{batch:?}");
+            let new = numbers(&machine);
+            assert_eq!([new[0] != old[0], new[1] != old[1]], expected, "{batch:?}");
         }
     }
 }

@@ -7,7 +7,7 @@ use ringrift_core::data::{Alarm, DataChange};
 
 use super::archiver::Archiver;
 use crate::data::Data;
-use crate::leader::{SearchInputs, change_data, versioned_facts};
+use crate::leader::{SearchInputs, change_data, facts_version, versioned_facts};
 
 /// Returns when consensus has stopped.
 pub(super) async fn watch(consensus: &Consensus, data: &Data, archiver: &Archiver) {
@@ -41,9 +41,10 @@ struct Surveys {
 
 impl Surveys {
     async fn look(&mut self, consensus: &Consensus, data: &Data) -> Option<Alarm> {
-        let (facts, version) = versioned_facts(consensus, data);
-        let inputs = SearchInputs::new(version, consensus, data);
+        let inputs = SearchInputs::new(facts_version(consensus, data), consensus, data);
         if self.last_inputs.iter().any(|last| last.as_ref() != Some(&inputs)) {
+            let (facts, version) = versioned_facts(consensus, data);
+            let inputs = SearchInputs { version, ..inputs };
             let SearchInputs { alive, lasting, version: _ } = inputs.clone();
             let risks = aside(move || risk::survey(&facts, &alive, &lasting)).await.ok()?;
             self.alarm = self.watch.look(risks, inputs.alive.len() <= 1);

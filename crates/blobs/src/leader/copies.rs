@@ -1,6 +1,7 @@
 //! Restores the missing copies of blobs, and forgets holders that are gone and blobs that nothing needs.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::StreamExt as _;
@@ -17,7 +18,7 @@ use ringrift_core::machine::Machine;
 use ringrift_core::time::Moment;
 
 use crate::data::Data;
-use crate::leader::{SearchInputs, change_data, versioned_facts};
+use crate::leader::{SearchInputs, change_data, facts_version, versioned_facts};
 
 /// Time between two searches for blobs with too few copies.
 const COPY_PERIOD: Duration = Duration::from_secs(5);
@@ -65,13 +66,12 @@ async fn copy_once(
     copying: &mut Copying,
     last: &mut Option<Pass>,
 ) -> Option<String> {
-    let (facts, version) = versioned_facts(consensus, data);
-    if facts.catalog().blobs().is_empty() {
+    if consensus.read(|machine| machine.catalog().blobs().is_empty()) {
         return None;
     }
-    let inputs = SearchInputs::new(version, consensus, data);
+    let mut inputs = SearchInputs::new(facts_version(consensus, data), consensus, data);
     let lasting = &inputs.lasting;
-    if facts.catalog().lasting() != lasting {
+    if consensus.read(|machine| machine.catalog().lasting() != lasting) {
         let _next_pass =
             change_data(consensus, vec![DataChange::SetLasting { nodes: lasting.clone() }]).await;
     }
@@ -82,6 +82,8 @@ async fn copy_once(
     {
         return pass.error.clone();
     }
+    let (facts, version) = versioned_facts(consensus, data);
+    inputs.version = version;
     let alive = inputs.alive.clone();
     let safe = lasting.clone();
     let now = consensus.next_moment();
@@ -132,18 +134,17 @@ pub(super) async fn forget(consensus: &Consensus, data: &Data) {
         if !consensus.leadership().borrow().is_leader {
             continue;
         }
-        let (facts, version) = versioned_facts(consensus, data);
-        if facts.catalog().blobs().is_empty() {
+        let catalog = consensus.read(|machine| Arc::clone(machine.catalog()));
+        if catalog.blobs().is_empty() {
             continue;
         }
         let format = consensus.read(Machine::format);
         let now = consensus.next_moment();
-        let is_due = searched.is_none_or(|(known, next)| known != version || now >= next);
-        let search = aside(move || {
-            (absence::give_up(facts.catalog(), &seen, format), is_due.then(|| facts.clean_up(now)))
-        });
-        let Ok((mut changes, clean_up)) = search.await else { continue };
-        if let Some(clean_up) = clean_up {
+        let give_up = aside(move || absence::give_up(&catalog, &seen, format));
+        let Ok(mut changes) = give_up.await else { continue };
+        if searched.is_none_or(|(known, next)| now >= next || known != facts_version(consensus, data)) {
+            let (facts, version) = versioned_facts(consensus, data);
+            let Ok(clean_up) = aside(move || facts.clean_up(now)).await else { continue };
             changes.extend(clean_up.changes);
             searched = Some((version, clean_up.next));
         }

@@ -36,10 +36,10 @@ struct BlobUsers {
 }
 
 impl BlobFacts {
-    /// Whether both have the same blobs with the same holders.
+    /// The catalog.
     #[must_use]
-    pub fn has_same_records(&self, other: &Self) -> bool {
-        self.catalog.blobs() == other.catalog.blobs()
+    pub const fn catalog(&self) -> &Arc<Catalog> {
+        &self.catalog
     }
 }
 

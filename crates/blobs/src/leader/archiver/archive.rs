@@ -22,7 +22,7 @@ use self::ancestors::Uncopied;
 use super::problems::{Concern, Problems};
 use crate::backup;
 use crate::data::{Data, DataError};
-use crate::leader::{change_data, versioned_facts};
+use crate::leader::{change_data, facts_version, versioned_facts};
 
 /// Blobs in transit at once. A large one takes about 30 MiB of memory.
 const UPLOADS_MAX: usize = 8;
@@ -159,10 +159,10 @@ impl Archive<'_> {
         if self.consensus.read(|machine| machine.catalog().unstored()) == 0 {
             return Ok((Round::default(), None));
         }
-        let (facts, version) = versioned_facts(self.consensus, self.data);
-        if done == Some(version) {
+        if done == Some(facts_version(self.consensus, self.data)) {
             return Ok((Round::default(), done));
         }
+        let (facts, version) = versioned_facts(self.consensus, self.data);
         Ok((aside(move || Round::of(&facts)).await?, Some(version)))
     }
 
