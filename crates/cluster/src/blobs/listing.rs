@@ -3,7 +3,7 @@
 //! A slice ends after a number of objects, not at a fixed digest, and goes on from the last digest to the first. So the slice of a
 //! small or an emptied store is the whole store, wherever it begins.
 
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::time::Duration;
 
@@ -108,22 +108,23 @@ impl Listing {
         PAUSE_MIN.max(CYCLE * self.ranges.iter().map(width).sum() / all)
     }
 
-    /// Whether these corrections of it show that the store was emptied, and has grown beyond a slice again. The rest of it must
+    /// Whether so many [vanished] objects show that the store was emptied, and has grown beyond a slice again. The rest of it must
     /// then be listed before a backup can count.
     #[must_use]
-    pub fn shows_emptying(&self, corrections: &[DataChange]) -> bool {
+    pub fn shows_emptying(&self, vanished: usize) -> bool {
         let is_whole = self.ranges.last().is_some_and(|last| last.through == self.start);
-        !is_whole && vanished(corrections) >= self.most.div_ceil(LARGE_PART)
+        !is_whole && vanished >= self.most.div_ceil(LARGE_PART)
     }
 
-    /// Corrects the record of stored blobs. `catalog` must be from before the listing, since nodes upload meanwhile.
+    /// Corrects the record of stored blobs. `catalog` must be from before the listing, since nodes upload meanwhile. The
+    /// `awaited` blobs count as listed.
     #[must_use]
-    pub fn corrections(&self, catalog: &Catalog) -> Vec<DataChange> {
+    pub fn corrections(&self, catalog: &Catalog, awaited: &BTreeSet<BlobId>) -> Vec<DataChange> {
         let mut found = Vec::new();
         let mut vanished = Vec::new();
         for (id, blob) in self.ranges.iter().flat_map(|range| catalog.blobs().range(*range)) {
             let is_recorded = catalog.store().blobs.contains(id);
-            let is_listed = self.objects.get(id) == Some(&blob.bytes);
+            let is_listed = self.objects.get(id) == Some(&blob.bytes) || awaited.contains(id);
             if is_listed && !is_recorded {
                 found.push(*id);
             } else if is_recorded && !is_listed {
@@ -139,8 +140,6 @@ impl Listing {
 
 #[cfg(test)]
 mod tests {
-    use alloc::collections::BTreeSet;
-
     use super::*;
 
     fn digest(number: u16) -> BlobId {
@@ -177,16 +176,10 @@ mod tests {
     #[test]
     fn a_slice_that_lacks_many_objects_calls_for_a_whole_listing() {
         let store = (0..50).map(|number| digest(number * 1_000)).collect();
-        let gone = |count| {
-            [DataChange::SetStored {
-                blobs: Vec::from_iter((0..count).map(digest)),
-                is_stored: false,
-            }]
-        };
         for start in [None, Some(digest(45_000))] {
-            assert!(list(&store, start, 20).shows_emptying(&gone(2)));
-            assert!(!list(&store, start, 20).shows_emptying(&gone(1)));
-            assert!(!list(&store, start, 60).shows_emptying(&gone(60)));
+            assert!(list(&store, start, 20).shows_emptying(2));
+            assert!(!list(&store, start, 20).shows_emptying(1));
+            assert!(!list(&store, start, 60).shows_emptying(60));
         }
     }
 

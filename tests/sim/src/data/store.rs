@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use ringrift_cluster::blobs::archiving::{self, Round};
-use ringrift_cluster::blobs::listing::Listing;
+use ringrift_cluster::blobs::listing::{self, Listing};
 use ringrift_core::data::{BlobId, DataChange};
 use ringrift_core::machine::Machine;
 use ringrift_core::time::{Moment, Span};
@@ -240,8 +240,8 @@ impl Fleet {
             }
             listing.add(range, objects);
         }
-        let corrections = listing.corrections(self.machine.catalog());
-        let was_emptied = listing.shows_emptying(&corrections);
+        let corrections = listing.corrections(self.machine.catalog(), &BTreeSet::new());
+        let was_emptied = listing.shows_emptying(listing::vanished(&corrections));
         self.change(corrections)?;
         if was_emptied { self.reconcile(Listing::whole()) } else { Ok(listing) }
     }

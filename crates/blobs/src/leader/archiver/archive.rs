@@ -121,16 +121,15 @@ impl Archive<'_> {
         // The listing of a missing directory is empty.
         self.bucket.require(&self.cluster).await?;
         self.problems.note(Concern::Ancestors, memory.uncopied.outcome());
-        let mut readable = listing.clone();
-        readable.objects.extend(memory.uncopied.awaited.clone());
-        let corrections = aside(move || readable.corrections(&catalog)).await?;
+        let awaited = memory.uncopied.awaited.clone();
+        let compare = move || (listing.corrections(&catalog, &awaited), listing);
+        let (corrections, listing) = aside(compare).await?;
         let vanished = listing::vanished(&corrections);
         if vanished > 0 {
             tracing::warn!(vanished, "the store has lost objects; uploading those that nodes have");
         }
-        let was_emptied = listing.shows_emptying(&corrections);
         change_data(self.consensus, corrections).await?;
-        if was_emptied {
+        if listing.shows_emptying(vanished) {
             return Box::pin(self.reconcile(Listing::whole(), memory)).await;
         }
         Ok(listing)
@@ -149,7 +148,12 @@ impl Archive<'_> {
 
     /// Reconciles the next slice.
     pub(super) async fn check_slice(&self, memory: &mut Memory) -> Result<Listing> {
-        let listing = self.reconcile(memory.next_slice(), memory).await?;
+        self.check(memory.next_slice(), memory).await
+    }
+
+    /// Reconciles a slice, and lets the next one begin at its end.
+    async fn check(&self, slice: Listing, memory: &mut Memory) -> Result<Listing> {
+        let listing = self.reconcile(slice, memory).await?;
         memory.checked_through = listing.end();
         Ok(listing)
     }
@@ -238,8 +242,9 @@ impl Archive<'_> {
         forked: Moment,
         memory: &mut Memory,
     ) -> Result<(BackupName, Listing)> {
+        // The second try lists the same slice, to see the blobs that it has uploaded again.
         let slice = memory.next_slice();
-        for tries in 0..BACKUP_TRIES_MAX {
+        for _ in 0..BACKUP_TRIES_MAX {
             let (state, facts) = {
                 let (snapshot, facts) = self.consensus.backup().await?;
                 let head = backup::head(&snapshot, self.data.node_id(), created);
@@ -247,11 +252,7 @@ impl Archive<'_> {
             };
             let uploaded = self.complete(aside(move || Round::of(&facts)).await?).await;
             // Also after a failure, so that a backup which keeps failing does not stop the checks.
-            let listed = if tries == 0 {
-                self.check_slice(memory).await
-            } else {
-                self.reconcile(slice.clone(), memory).await
-            };
+            let listed = self.check(slice.clone(), memory).await;
             let round = uploaded?;
             let listing = listed?;
             if !round.is_complete(&listing, &self.catalog()) {

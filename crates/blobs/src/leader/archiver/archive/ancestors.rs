@@ -25,7 +25,7 @@ pub(super) struct Uncopied {
     /// Their number of failed copies.
     failures: BTreeMap<BlobId, u32>,
     /// Those that still count as stored, since readers look in the ancestors' directories too.
-    pub(super) awaited: BTreeMap<BlobId, u64>,
+    pub(super) awaited: BTreeSet<BlobId>,
     last_failure: Option<String>,
 }
 
@@ -58,7 +58,7 @@ impl Archive<'_> {
         let failures_of = |id: &BlobId| earlier.failures.get(id).copied().unwrap_or(0);
         let mut uncopied = Uncopied {
             failures: earlier.failures.clone(),
-            awaited: BTreeMap::new(),
+            awaited: BTreeSet::new(),
             last_failure: earlier.last_failure.clone(),
         };
         uncopied.failures.retain(|id, _| !listing.covers(id) && catalog.lost().contains(id));
@@ -95,7 +95,7 @@ impl Archive<'_> {
                     let failures = failures_of(&id).saturating_add(1);
                     uncopied.failures.insert(id, failures);
                     if catalog.store().blobs.contains(&id) && !is_unreadable(&failure, failures) {
-                        uncopied.awaited.insert(id, bytes);
+                        uncopied.awaited.insert(id);
                     }
                     let AccessError { access, error } = failure;
                     uncopied.last_failure = Some(format!("cannot {access} {id}: {error}"));
