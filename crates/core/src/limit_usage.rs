@@ -148,6 +148,12 @@ pub struct LimitUsage {
 }
 
 impl LimitUsage {
+    /// One that names no users.
+    #[must_use]
+    pub const fn new(limit: ClusterLimit, used: u64, most: u64) -> Self {
+        Self { limit, used, most, users: Vec::new() }
+    }
+
     /// The share in use, rounded down.
     #[must_use]
     pub const fn percent(&self) -> u64 {

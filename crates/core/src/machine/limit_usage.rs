@@ -21,7 +21,7 @@ use crate::{limits, ratings};
 const EXACT_USERS_MAX: usize = 20;
 
 fn usage(limit: ClusterLimit, used: usize, most: usize) -> LimitUsage {
-    LimitUsage { limit, used: used as u64, most: most as u64, users: Vec::new() }
+    LimitUsage::new(limit, used as u64, most as u64)
 }
 
 impl Machine {
@@ -35,12 +35,11 @@ impl Machine {
     pub fn limit_usages(&self) -> impl Iterator<Item = LimitUsage> {
         use ClusterLimit as L;
         let Self { facts, index, bounds } = self;
-        let of_u64 = |limit, used, most| LimitUsage { limit, used, most, users: Vec::new() };
         let matchups = facts.ratings.values().map(|pool| pool.records()).sum();
         self.catalog_usages().into_iter().chain([
             usage(L::Checkpoints, self.tasks_with_checkpoints(), limits::CHECKPOINTS_MAX),
-            of_u64(L::Items, self.records(), bounds.records),
-            of_u64(L::ItemBytes, index.bytes, bounds.bytes),
+            LimitUsage::new(L::Items, self.records(), bounds.records),
+            LimitUsage::new(L::ItemBytes, index.bytes, bounds.bytes),
             usage(L::ItemKinds, index.classes, limits::CLASSES_MAX),
             usage(L::Arrays, self.lasting_arrays(), bounds.arrays),
             // The other ended runs make room by themselves.
@@ -77,12 +76,7 @@ impl Machine {
 
     /// That of the cluster or of a namespace, whichever is closer to its limit.
     fn result_usage(&self) -> LimitUsage {
-        let of_bytes = |(used, most)| LimitUsage {
-            limit: ClusterLimit::ResultBytes,
-            used,
-            most,
-            users: Vec::new(),
-        };
+        let of_bytes = |(used, most)| LimitUsage::new(ClusterLimit::ResultBytes, used, most);
         let kept = &self.index.results;
         let most = self.bounds.task_bytes;
         let rough = of_bytes((kept.total(), most));

@@ -16,12 +16,7 @@ fn submit(bench: &mut Bench, run: &str, spec: RunSpec) {
 
 #[test]
 fn a_limit_is_reached_when_no_large_request_fits_any_more() {
-    let usage = |used| LimitUsage {
-        limit: ClusterLimit::BlobParts,
-        used,
-        most: 5_000_000,
-        users: Vec::new(),
-    };
+    let usage = |used| LimitUsage::new(ClusterLimit::BlobParts, used, 5_000_000);
     let states = [3_999_999, 4_000_000, 4_994_999, 4_999_001]
         .map(usage)
         .map(|usage| (usage.is_near(), usage.is_reached()));
