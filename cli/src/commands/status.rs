@@ -157,11 +157,7 @@ pub(crate) async fn run(client: &Client, json: bool) -> Result<ExitCode, Failure
     at_risk.iter().for_each(|it| output::line(&format!("data at risk: {}", it.message)));
     print_damage(&damaged);
     for near in &status.near_limits {
-        let state = if near.reached { "reached" } else { "near" };
-        output::line(&format!(
-            "a limit is {state}: {}. To make room, {}",
-            near.message, near.remedy
-        ));
+        output::line(&format!("a limit {}", near.warning()));
     }
     print_agents(&status);
     status.warnings.iter().for_each(|warning| output::line(warning));

@@ -30,6 +30,15 @@ pub struct NearLimit {
     pub remedy: String,
 }
 
+impl NearLimit {
+    /// The warning for people, to follow the words "a limit".
+    #[must_use]
+    pub fn warning(&self) -> String {
+        let state = if self.reached { "reached" } else { "near" };
+        format!("is {state}: {}. To make room, {}", self.message, self.remedy)
+    }
+}
+
 /// A large user of a limit.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct LimitUser {

@@ -116,16 +116,8 @@ fn of_cluster(status: &Status, made: Made) -> Vec<Need> {
         needs.push(about_nodes(Mark::bad("at risk"), "Data", format!("is at risk: {risk}")));
     }
     needs.extend(status.near_limits.iter().map(|near| {
-        let (mark, state) = if near.reached {
-            (Mark::bad("full"), "reached")
-        } else {
-            (Mark::warn("filling"), "near")
-        };
-        about_nodes(
-            mark,
-            "A limit",
-            format!("is {state}: {}. To make room, {}", near.message, near.remedy),
-        )
+        let mark = if near.reached { Mark::bad("full") } else { Mark::warn("filling") };
+        about_nodes(mark, "A limit", near.warning())
     }));
     if let Some(reason) = &status.refuses_new_work {
         needs.push(about_nodes(Mark::warn("full"), "New work", format!("is refused: {reason}")));
