@@ -10,6 +10,7 @@ use super::callers::is_kept_for;
 use super::state::history::TaskKey;
 use super::state::index::results;
 use super::{Frozen, Machine};
+use crate::command::session::Answer;
 use crate::data::BlobId;
 use crate::id::{QueueName, RunId};
 use crate::limit_usage::{ClusterLimit, LimitUsage, USERS_NAMED_MAX};
@@ -167,13 +168,8 @@ impl Frozen {
             L::Sessions => one_each(
                 &mut facts.authors.sessions.values().map(|caller| format!("caller {caller}")),
             ),
-            L::Replies | L::ReplyItems => {
-                let replies = |id| Some(facts.sessions.get(id)?.answers.len() as u64);
-                let callers = facts.authors.sessions.iter();
-                callers
-                    .filter_map(|(id, caller)| Some((format!("replies to {caller}"), replies(id)?)))
-                    .collect()
-            }
+            L::Replies => self.users_of_replies(|_| 1),
+            L::ReplyItems => self.users_of_replies(Answer::ids),
             L::Locks => {
                 one_each(&mut facts.locks.values().map(|lock| format!("owner {}", lock.owner)))
             }
@@ -216,6 +212,14 @@ impl Frozen {
             (run.map_or_else(|| of_queue(queue), |id| self.user_of_run(id)), sum)
         })
         .collect()
+    }
+
+    fn users_of_replies(&self, amount: impl Fn(&Answer) -> usize) -> Vec<(String, u64)> {
+        let of_session = |(id, caller)| {
+            let used: usize = self.facts.sessions.get(id)?.answers.values().map(&amount).sum();
+            Some((format!("replies to {caller}"), used as u64))
+        };
+        self.facts.authors.sessions.iter().filter_map(of_session).collect()
     }
 
     /// The runs of a Training or an Optimization count for it, since forgetting one of them frees little.

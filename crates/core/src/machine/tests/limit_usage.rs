@@ -81,3 +81,16 @@ fn the_users_of_blobs_count_a_shared_part_once() {
         .map(|limit| bench.machine.freeze().largest_users(limit));
     assert_eq!(users, [3, 2].map(|amount| vec![("named data".to_owned(), amount)]));
 }
+
+#[test]
+fn a_caller_uses_one_reply_and_all_items_in_it() {
+    let mut bench = Bench::with_nodes(&[]);
+    let by = |command| Command::By { caller: "lab".parse().unwrap(), command: Box::new(command) };
+    let Ok(Reply::SessionOpened(session)) = bench.apply(by(Command::OpenSession)) else { panic!() };
+    let command = Box::new(Command::Enqueue(vec![task("a"); 3]));
+    bench.apply(by(Command::InSession { session, seq: 0, acknowledged: 0, command })).unwrap();
+    for (limit, used) in [(ClusterLimit::Replies, 1), (ClusterLimit::ReplyItems, 3)] {
+        let users = bench.machine.freeze().largest_users(limit);
+        assert_eq!(users, [("replies to lab".to_owned(), used)], "{limit:?}");
+    }
+}
