@@ -142,7 +142,9 @@ pub(super) async fn forget(consensus: &Consensus, data: &Data) {
         let now = consensus.next_moment();
         let give_up = aside(move || absence::give_up(&catalog, &seen, format));
         let Ok(mut changes) = give_up.await else { continue };
-        if searched.is_none_or(|(known, next)| now >= next || known != facts_version(consensus, data)) {
+        if searched
+            .is_none_or(|(known, next)| now >= next || known != facts_version(consensus, data))
+        {
             let (facts, version) = versioned_facts(consensus, data);
             let Ok(clean_up) = aside(move || facts.clean_up(now)).await else { continue };
             changes.extend(clean_up.changes);
