@@ -3,6 +3,7 @@
 //! Once a second the controller tells the agents why pools lack runners, and gets the work of all pools in return. So the API
 //! server sees a pool grow and shrink, and never a task.
 
+mod base;
 mod deployment;
 mod diagnosis;
 mod event_watches;

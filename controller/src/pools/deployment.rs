@@ -13,6 +13,7 @@ use ringrift_wire::manifest::number;
 use ringrift_wire::pool::audience;
 use serde_json::{Value, json};
 
+use super::base::{self, merge};
 use super::full_name;
 use super::trouble::Trouble;
 use crate::args::{PodDefaults, RunnerUser};
@@ -121,17 +122,9 @@ pub(super) fn build(
         "spec": pod(pool, runner),
     });
     merge(&mut template["spec"], placement(pool, &runner.defaults));
-    // A PodTemplate must name an image, and the pool decides about that.
-    let mut base = base.unwrap_or_default();
-    let containers = base.spec.iter_mut().flat_map(|spec| &mut spec.containers);
-    for container in containers.filter(|container| container.name == CONTAINER) {
-        container.image = None;
-        container.command = None;
-        container.args = None;
-        container.image_pull_policy = None;
-        container.termination_message_policy = None;
+    if let Some(base) = base {
+        base::add(&mut template, base, &pool.spec);
     }
-    merge(&mut template, json!(base));
     add_shared_memory(&mut template["spec"]);
     merge(&mut template, json!({ "metadata": { "labels": pool.spec.pod_labels } }));
     merge(&mut template, json!({ "metadata": { "labels": labels } }));
@@ -296,37 +289,4 @@ fn command(pool: &RunnerPool, runner: &RunnerSetup<'_>) -> Vec<String> {
         |name: &String| name.ends_with("/gpu") && !PROBED_GPUS.contains(&name.as_str());
     words.extend(resources.keys().any(is_unknown).then(|| "--assume-gpus".to_owned()));
     words
-}
-
-/// Writes `more` over `base`. Nulls are left out, and entries of lists are merged if they have the same name.
-fn merge(base: &mut Value, more: Value) {
-    match more {
-        Value::Null => {}
-        Value::Object(fields) => {
-            if !base.is_object() {
-                *base = json!({});
-            }
-            for (name, value) in fields.into_iter().filter(|(_, value)| !value.is_null()) {
-                merge(&mut base[name], value);
-            }
-        }
-        Value::Array(entries) => {
-            let mut list = if let Value::Array(list) = base.take() { list } else { Vec::new() };
-            for entry in entries {
-                // A volume may be mounted at several paths.
-                let is_same = |known: &Value| {
-                    entry["name"].is_string()
-                        && known["name"] == entry["name"]
-                        && known["mountPath"] == entry["mountPath"]
-                };
-                let at = list.iter().position(is_same).unwrap_or_else(|| {
-                    list.push(Value::Null);
-                    list.len() - 1
-                });
-                merge(&mut list[at], entry);
-            }
-            *base = Value::Array(list);
-        }
-        plain => *base = plain,
-    }
 }

@@ -16,6 +16,7 @@ mod once;
 mod outage;
 mod pools;
 mod relist;
+mod templates;
 mod tenants;
 mod world;
 
@@ -74,6 +75,9 @@ tests! { with_controller =>
     lifecycle::objects_that_cannot_be_read_stop_nobody,
     tenants::dates_that_cannot_be_read_stop_nobody,
     tenants::a_namespace_whose_calls_hang_delays_no_other,
+    templates::an_empty_template_changes_nothing,
+    templates::a_pool_wins_over_its_template,
+    templates::a_template_wins_over_the_defaults,
     pools::a_large_pod_template_stalls_only_its_own_pool,
     pools::a_pool_shrinks_although_its_pods_cannot_be_marked,
     pools::a_pool_shrinks_although_its_new_deployment_is_refused,
