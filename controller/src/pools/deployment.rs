@@ -37,8 +37,8 @@ const CHECKPOINT_SECONDS: i32 = 60;
 /// Resources whose request is not a limit too. A limit of disk would also count the runner's programs and the kept output.
 const UNLIMITED: [&str; 2] = ["cpu", "ephemeral-storage"];
 
-/// The GPUs whose drivers a runner can ask.
-const PROBED_GPUS: [&str; 2] = ["nvidia.com/gpu", "amd.com/gpu"];
+/// The makers of the GPUs whose drivers a runner can ask.
+const PROBED_GPUS: [&str; 2] = ["nvidia.com/", "amd.com/"];
 
 /// The JSON of a PodTemplate. The controller merges it into each Deployment once a second, on the thread that serves all tenants.
 const TEMPLATE_BYTES_MAX: usize = 32 * 1024;
@@ -257,8 +257,19 @@ fn add_shared_memory(pod: &mut Value) {
 
 /// Thousandths of the GPUs of one pod; `None` if the pool asks for none.
 pub(super) fn gpu_milli(pool: &RunnerPool) -> Option<u32> {
-    let (_, gpus) = pool.spec.resources.iter().find(|(name, _)| name.ends_with("/gpu"))?;
-    number::milli(&json!(gpus))
+    let requests = pool.spec.resources.iter().filter(|(name, _)| is_gpu(name));
+    let amounts = requests.filter_map(|(name, amount)| {
+        let milli = number::milli(&json!(amount))?;
+        // Several time slices may all be of one device.
+        Some(if name.ends_with(".shared") { milli.min(1_000) } else { milli })
+    });
+    amounts.reduce(u32::saturating_add)
+}
+
+/// Whether a resource is a GPU, a MIG instance such as `nvidia.com/mig-1g.10gb`, or a time slice of either.
+fn is_gpu(resource: &str) -> bool {
+    let device = resource.strip_suffix(".shared").unwrap_or(resource);
+    device.ends_with("/gpu") || device.starts_with("nvidia.com/mig-")
 }
 
 fn command(pool: &RunnerPool, runner: &RunnerSetup<'_>) -> Vec<String> {
@@ -286,7 +297,7 @@ fn command(pool: &RunnerPool, runner: &RunnerSetup<'_>) -> Vec<String> {
     words.extend(number::mebibytes(&memory).map(|mib| format!("--memory-mib={mib}")));
     words.extend(gpu_milli(pool).map(|milli| format!("--gpus={}", milli / 1_000)));
     let is_unknown =
-        |name: &String| name.ends_with("/gpu") && !PROBED_GPUS.contains(&name.as_str());
+        |name: &String| is_gpu(name) && !PROBED_GPUS.iter().any(|maker| name.starts_with(maker));
     words.extend(resources.keys().any(is_unknown).then(|| "--assume-gpus".to_owned()));
     words
 }

@@ -48,18 +48,23 @@ fn the_installation_gives_defaults_and_a_pool_overrides_them() {
 }
 
 #[test]
-fn only_the_gpus_of_other_makers_are_assumed() {
+fn whole_divided_and_shared_gpus_count_and_only_those_of_other_makers_are_assumed() {
     for (name, last) in [
         ("nvidia.com/gpu", "--gpus=2"),
         ("amd.com/gpu", "--gpus=2"),
+        ("nvidia.com/mig-1g.10gb", "--gpus=2"),
+        ("nvidia.com/gpu.shared", "--gpus=1"),
+        ("nvidia.com/mig-1g.5gb.shared", "--gpus=1"),
         ("mthreads.com/gpu", "--assume-gpus"),
     ] {
-        let pod = pod(&[], json!({ "image": "x", "resources": { name: 2 } }), Value::Null);
-        assert!(
-            pod["containers"][0]["command"].as_array().unwrap().ends_with(&[json!(last)]),
-            "{pod}"
-        );
+        let spec = json!({ "image": "x", "resources": { name: 2 } });
+        let pod = pod(&["--runner-gpu-runtime-class=gpus"], spec, Value::Null);
+        assert!(pod["containers"][0]["command"].as_array().unwrap().contains(&json!(last)), "{pod}");
+        assert_eq!(pod.to_string().contains("--assume-gpus"), name.starts_with("mthreads"));
+        assert_eq!(pod["runtimeClassName"], "gpus");
     }
+    let memory = json!({ "image": "x", "resources": { "nvidia.com/gpumem": 3000 } });
+    assert!(!pod(&[], memory, Value::Null).to_string().contains("--gpus"));
 }
 
 #[test]
