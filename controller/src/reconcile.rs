@@ -13,6 +13,7 @@
 //! Progress is polled in [`turns`], and [`news`] does not wait for a turn. An ended object is looked at only after an edit.
 
 mod accounts;
+mod advice;
 mod apply;
 mod build;
 mod cached;
@@ -341,7 +342,10 @@ async fn progress<K: Kind>(
     };
     match object.status().zip(has_begun).and_then(exceeded) {
         Some(message) => Err(StageError::Fails(Reason::DeadlineExceeded, message)),
-        None => Ok(Progress::Applied(Box::new(freshness::with_images(applied?, context).await))),
+        None => {
+            let run = freshness::with_images(applied?, context).await;
+            Ok(Progress::Applied(Box::new(advice::for_manifest(run))))
+        }
     }
 }
 
