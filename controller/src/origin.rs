@@ -8,6 +8,8 @@ use k8s_openapi::jiff::Timestamp;
 
 /// The name of the container in which the tasks run.
 pub(crate) const CONTAINER: &str = "runner";
+/// The name of the init container that copies the runner into the pod.
+pub(crate) const INSTALLER: &str = "install-runner";
 /// Secrets and ConfigMaps of a pod that are checked for each new object. A pod with more is always replaced.
 const SOURCES_MAX: usize = 32;
 /// Kubernetes mounts this ConfigMap beside the token of a service account.

@@ -17,7 +17,7 @@ use super::base::{self, merge};
 use super::full_name;
 use super::trouble::Trouble;
 use crate::args::{PodDefaults, RunnerUser};
-use crate::origin::CONTAINER;
+use crate::origin::{CONTAINER, INSTALLER};
 use crate::server::name_of;
 
 /// The label of Deployments and pods, with the name of their pool.
@@ -178,7 +178,7 @@ fn pod(pool: &RunnerPool, runner: &RunnerSetup<'_>) -> Value {
         "resourceClaims": claim.map(|name| [json!({ "name": "devices", "resourceClaimTemplateName": name })]),
         "securityContext": { "runAsNonRoot": user != Some(0), "runAsUser": user, "seccompProfile": { "type": "RuntimeDefault" } },
         "initContainers": [{
-            "name": "install-runner",
+            "name": INSTALLER,
             "image": runner.image,
             "command": ["/bin/ringrift-agent", "runner", "install", "/ringrift/bin"],
             // A quota demands them of every container, and those of an init container do not add to the others.

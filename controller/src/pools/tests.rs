@@ -72,6 +72,10 @@ fn each_failure_of_a_pod_is_one_word_and_a_sentence() {
         let status = json!({ "name": "runner", "image": "x", "imageID": "", "ready": false, "restartCount": 0, "state": state });
         json!({ "status": { "containerStatuses": [status] } })
     };
+    let init = |end: Value| {
+        let status = json!({ "name": "fetch", "image": "x", "imageID": "", "ready": false, "restartCount": 0, "state": { "terminated": end } });
+        json!({ "status": { "initContainerStatuses": [status] } })
+    };
     let waiting = |reason: &str| {
         container(json!({ "waiting": { "reason": reason, "message": "the kubelet's words" } }))
     };
@@ -89,17 +93,25 @@ fn each_failure_of_a_pod_is_one_word_and_a_sentence() {
         .map(|trouble| format!("{}: {}", trouble.reason, trouble.message))
     };
     for (pod, expected) in [
-        (waiting("ImagePullBackOff"), "ImagePullFailed: the kubelet's words"),
-        (waiting("CreateContainerConfigError"), "ContainerRefused: the kubelet's words"),
+        (waiting("ImagePullBackOff"), "ImagePullFailed: the container runner: the kubelet's words"),
+        (waiting("CreateContainerConfigError"), "ContainerRefused: the container runner: the kubelet's words"),
         (
             container(
                 json!({ "terminated": { "exitCode": 1, "message": "a\nexec format error\n" } }),
             ),
-            "RunnerCannotStart: the pod p1 ended with status 1: exec format error",
+            "RunnerCannotStart: the container runner of the pod p1 ended with status 1: a | exec format error",
         ),
         (
             container(json!({ "terminated": { "exitCode": 137, "reason": "OOMKilled" } })),
-            "RunnerOutOfMemory: the pod p1 ran out of memory; raise resources.memory",
+            "RunnerOutOfMemory: the container runner of the pod p1 ran out of memory; raise resources.memory",
+        ),
+        (
+            init(json!({ "exitCode": 3, "message": "1\n2\n\n3\n4\n5\nno such dataset\n" })),
+            "RunnerCannotStart: the container fetch of the pod p1 ended with status 3: 2 | 3 | 4 | 5 | no such dataset",
+        ),
+        (
+            init(json!({ "exitCode": 137, "reason": "OOMKilled" })),
+            "RunnerOutOfMemory: the container fetch of the pod p1 ran out of memory; raise its resources.limits.memory in the PodTemplate",
         ),
         (waiting("ContainerCreating"), "PodsUnschedulable: 0/3 nodes"),
     ] {
@@ -253,7 +265,7 @@ fn a_runner_that_ran_out_of_memory_is_reported_for_a_minute_and_does_not_stall_i
     };
     assert_eq!(
         found("runner", "OOMKilled", "2026-01-01T00:00:59Z"),
-        Some("the pod p0 ran out of memory; raise resources.memory".to_owned())
+        Some("the container runner of the pod p0 ran out of memory; raise resources.memory".to_owned())
     );
     assert_eq!(found("runner", "OOMKilled", "2026-01-01T00:01:00Z"), None);
     assert_eq!(found("runner", "OOMKilled", "2025-12-31T23:00:00Z"), None);

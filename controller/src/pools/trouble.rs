@@ -8,7 +8,7 @@ use k8s_openapi::jiff::Timestamp;
 use ringrift_crds::condition::Reason;
 use ringrift_wire::pool::{PoolObstacle, PoolObstacles};
 
-use crate::origin::CONTAINER;
+use crate::origin::{CONTAINER, INSTALLER};
 use crate::server::{ServerError, name_of};
 use crate::summary::cut;
 
@@ -16,6 +16,9 @@ use crate::summary::cut;
 const OBSTACLES_MAX: usize = 1_000;
 /// The bytes of a sentence. Those of all obstacles fit into one request to the agents, even if JSON escapes each quote.
 const MESSAGE_BYTES_MAX: usize = 700;
+/// The lines of a failed container that a sentence quotes, and their bytes. The rest of the sentence needs 250.
+const LAST_LINES_MAX: usize = 5;
+const LAST_BYTES_MAX: usize = 400;
 /// The beginning of the scheduling gates of Kueue.
 const KUEUE_GATE: &str = "kueue.x-k8s.io/";
 
@@ -92,7 +95,8 @@ pub(super) fn of_pod(pod: &Pod) -> Option<Trouble> {
 fn of_container(pod: &str, container: &ContainerStatus) -> Option<Trouble> {
     let state = container.state.as_ref()?;
     let waiting = state.waiting.clone().unwrap_or_default();
-    let message = waiting.message.unwrap_or_default();
+    let name = &container.name;
+    let message = format!("the container {name}: {}", waiting.message.unwrap_or_default());
     match waiting.reason.as_deref() {
         Some(
             "ErrImagePull" | "ImagePullBackOff" | "InvalidImageName" | "ErrImageNeverPull"
@@ -101,7 +105,7 @@ fn of_container(pod: &str, container: &ContainerStatus) -> Option<Trouble> {
         Some("CreateContainerConfigError" | "CreateContainerError" | "RunContainerError") => {
             Some(Trouble::new(Reason::ContainerRefused, message))
         }
-        Some(_) | None => last_failure(container).map(|ended| of_end(pod, ended)),
+        Some(_) | None => last_failure(container).map(|ended| of_end(pod, name, ended)),
     }
 }
 
@@ -112,7 +116,7 @@ pub(super) fn last_crash(pod: &Pod) -> Option<(Timestamp, Trouble)> {
     }
     let containers = pod.status.as_ref()?.container_statuses.as_ref()?;
     let ended = last_failure(containers.iter().find(|container| container.name == CONTAINER)?)?;
-    Some((ended.finished_at.as_ref()?.0, of_end(name_of(&pod.metadata), ended)))
+    Some((ended.finished_at.as_ref()?.0, of_end(name_of(&pod.metadata), CONTAINER, ended)))
 }
 
 /// The time and the cause, if the node has ended the pod or has rejected it. The pod of a Deployment ends in no other way.
@@ -147,22 +151,35 @@ fn last_failure(container: &ContainerStatus) -> Option<&ContainerStateTerminated
     states.find_map(|state| state.terminated.as_ref()).filter(|ended| ended.exit_code != 0)
 }
 
-fn of_end(pod: &str, ended: &ContainerStateTerminated) -> Trouble {
+fn of_end(pod: &str, container: &str, ended: &ContainerStateTerminated) -> Trouble {
+    let subject = format!("the container {container} of the pod {pod}");
     if ended.reason.as_deref() == Some("OOMKilled") {
-        return Trouble::new(
-            Reason::RunnerOutOfMemory,
-            format!("the pod {pod} ran out of memory; raise resources.memory"),
-        );
+        let remedy = if [CONTAINER, INSTALLER].contains(&container) {
+            "raise resources.memory"
+        } else {
+            "raise its resources.limits.memory in the PodTemplate"
+        };
+        return Trouble::new(Reason::RunnerOutOfMemory, format!("{subject} ran out of memory; {remedy}"));
     }
-    let last_words = ended
-        .message
-        .as_deref()
-        .and_then(|text| text.trim().lines().last())
-        .unwrap_or("it printed nothing");
+    let output = last_lines(ended.message.as_deref().unwrap_or_default());
+    let output = if output.is_empty() { "it printed nothing" } else { &output };
     Trouble::new(
         Reason::RunnerCannotStart,
-        format!("the pod {pod} ended with status {}: {last_words}", ended.exit_code),
+        format!("{subject} ended with status {}: {output}", ended.exit_code),
     )
+}
+
+/// The end of a container's output in one line. The last line is there even if it is too long.
+fn last_lines(output: &str) -> String {
+    let mut lines = output.lines().map(str::trim).filter(|line| !line.is_empty()).rev();
+    let mut text = lines.next().unwrap_or_default().to_owned();
+    for line in lines.take(LAST_LINES_MAX - 1) {
+        if text.len() + line.len() > LAST_BYTES_MAX {
+            break;
+        }
+        text = format!("{line} | {text}");
+    }
+    text
 }
 
 fn is_gated(pod: &Pod) -> bool {
