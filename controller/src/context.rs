@@ -7,6 +7,7 @@ use std::time::Duration;
 use ringrift_client::{Client as Agents, ClientError};
 use ringrift_crds::condition::Reason;
 use ringrift_crds::status::Summary;
+use ringrift_trust::Trust;
 use ringrift_wire::problem::Retry;
 use tokio::sync::{Notify, watch};
 
@@ -65,6 +66,8 @@ pub(crate) struct Context {
     pub(crate) settings: Settings,
     /// The public keys by which runners know the agents; none in a cluster without a secret.
     pub(crate) authorities: Vec<String>,
+    /// The keys that derive from the secret.
+    pub(crate) trust: Option<Trust>,
     pub(crate) metrics: Metrics,
     pub(crate) clock: Clock,
     pub(crate) outage: Outage,

@@ -23,3 +23,4 @@ pub mod run;
 mod secret;
 mod server;
 mod summary;
+mod values;

@@ -11,6 +11,7 @@ mod lanes;
 mod look;
 mod plan;
 mod preparation;
+mod recording;
 mod rota;
 mod seen;
 mod template;
@@ -38,6 +39,7 @@ use ringrift_wire::tenancy::Set;
 use seen::{SeenDeployment, SeenPod};
 use tokio::sync::Semaphore;
 use tracing::{debug, warn};
+pub(crate) use template::inputs_now;
 use trouble::Trouble;
 
 use crate::agents_error;

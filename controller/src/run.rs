@@ -156,7 +156,8 @@ async fn run_with_token(settings: &Settings, identity: String) -> Result<End, Ru
     let clock = Clock::start();
     let metrics = Metrics::new()?;
     let token = settings.token_file.as_deref().map(read_token).transpose()?;
-    let authorities = token.as_deref().map(authorities).unwrap_or_default();
+    let trust = token.as_deref().and_then(trust);
+    let authorities = trust.as_ref().map(authorities).unwrap_or_default();
     let agents = Agents::new(&settings.agents, token.clone(), AGENT_TIMEOUT)?;
     let kube_config = kube_config().await?;
 
@@ -195,6 +196,7 @@ async fn run_with_token(settings: &Settings, identity: String) -> Result<End, Ru
         installation: Installation { name: name.clone(), uid },
         settings: settings.clone(),
         authorities: authorities.clone(),
+        trust: trust.clone(),
         metrics: metrics.clone(),
         clock,
         outage: Outage::default(),
@@ -236,11 +238,13 @@ fn identity(given: Option<String>) -> Result<String, RunError> {
     }
 }
 
+fn trust(token: &str) -> Option<Trust> {
+    Trust::new(Secrets::parse(token).ok()?, &[]).ok()
+}
+
 /// The public keys of the authorities of a token file, in an order that does not change when its two lines are swapped.
-fn authorities(token: &str) -> Vec<String> {
-    let trust = Secrets::parse(token).ok().and_then(|secrets| Trust::new(secrets, &[]).ok());
-    let mut keys: Vec<String> =
-        trust.iter().flat_map(Trust::pins).map(|pin| pin.to_string()).collect();
+fn authorities(trust: &Trust) -> Vec<String> {
+    let mut keys: Vec<String> = trust.pins().iter().map(ToString::to_string).collect();
     keys.sort();
     keys
 }

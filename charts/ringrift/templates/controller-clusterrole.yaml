@@ -30,12 +30,12 @@ rules:
   - apiGroups: [apps]
     resources: [deployments]
     verbs: [list, watch, create, patch]
-  # Patch marks the busy pods of a pool, so that idle ones go first. Delete replaces outdated ones.
+  # Patch marks the busy pods of a pool, so that idle ones go first, and records their values. Delete replaces outdated ones.
   - apiGroups: [""]
     resources: [pods]
     verbs: [list, watch, patch, delete]
   {{- if ne (toString .Values.rbac.readSources) "false" }}
-  # Their metadata tells whether a running pod still has their values.
+  # Their contents tell whether a running pod still has their values.
   - apiGroups: [""]
     resources: [configmaps, secrets]
     verbs: [get]

@@ -1,8 +1,8 @@
 //! The Deployment of a pool. Its pods meet the profile `restricted` of the Pod Security Standards, unless the pool asks for root.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use k8s_openapi::api::core::v1::{PodTemplate, PodTemplateSpec};
+use k8s_openapi::api::core::v1::{PodSpec, PodTemplate, PodTemplateSpec};
 use kube::Resource as _;
 use kube::api::ObjectMeta;
 use ringrift_crds::RunnerPool;
@@ -11,13 +11,14 @@ use ringrift_crds::pool::{KUEUE_QUEUE, RunnerPoolSpec};
 use ringrift_trust::pin::digest_of;
 use ringrift_wire::manifest::number;
 use ringrift_wire::pool::audience;
+use serde::Deserialize as _;
 use serde_json::{Value, json};
 
 use super::base::{self, merge};
 use super::full_name;
 use super::trouble::Trouble;
 use crate::args::{PodDefaults, RunnerUser};
-use crate::origin::{CONTAINER, INSTALLER};
+use crate::origin::{self, CONTAINER, INPUTS, INSTALLER, Source};
 use crate::server::name_of;
 
 /// The label of Deployments and pods, with the name of their pool.
@@ -95,12 +96,19 @@ pub(super) fn digest(value: &Value) -> u64 {
         .map_or(0, |bytes| u64::from_be_bytes(*bytes))
 }
 
-fn inputs(pool: &RunnerPool, base: Option<&PodTemplateSpec>, runner: &RunnerSetup<'_>) -> u64 {
+/// See [`Digests::inputs`].
+pub(super) fn inputs(pool: &RunnerPool, base: Option<&PodTemplateSpec>, authorities: &[String], cluster_id: &str) -> u64 {
     let mut spec = json!(pool.spec);
     for of_size in ["runners", "suspend", "targetWaitSeconds"] {
         spec[of_size] = Value::Null;
     }
-    digest(&json!([spec, base, runner.authorities, runner.cluster_id]))
+    digest(&json!([spec, base, authorities, cluster_id]))
+}
+
+/// The Secrets and ConfigMaps of the pods of a Deployment that [`build`] has returned.
+pub(super) fn sources(deployment: &Value) -> BTreeSet<Source> {
+    let pod = PodSpec::deserialize(&deployment["spec"]["template"]["spec"]);
+    origin::sources(&pod.unwrap_or_default()).unwrap_or_default()
 }
 
 /// `base` is the content of the pool's PodTemplate.
@@ -112,7 +120,7 @@ pub(super) fn build(
 ) -> (Value, Digests) {
     // A new default of the platform waits until the pool is idle.
     let own_base = if pool.spec.pod_template_name.is_some() { base.as_ref() } else { None };
-    let inputs = inputs(pool, own_base, runner);
+    let inputs = inputs(pool, own_base, runner.authorities, runner.cluster_id);
     let selector = json!({ LABEL: name_of(&pool.metadata) });
     let mut labels = json!({ "app.kubernetes.io/name": "ringrift-runner", "app.kubernetes.io/managed-by": "ringrift-controller" });
     merge(&mut labels, selector.clone());
@@ -127,7 +135,7 @@ pub(super) fn build(
     }
     add_shared_memory(&mut template["spec"]);
     merge(&mut template, json!({ "metadata": { "labels": pool.spec.pod_labels } }));
-    merge(&mut template, json!({ "metadata": { "labels": labels } }));
+    merge(&mut template, json!({ "metadata": { "labels": labels, "annotations": { INPUTS: format!("{inputs:016x}") } } }));
     merge(&mut labels, json!({ KUEUE_QUEUE: pool.spec.kueue_queue_name }));
     // The old pods go first, since the new ones need their GPUs. `Recreate` would wait for ever for a pod on a dead node.
     let strategy = json!({ "type": "RollingUpdate", "rollingUpdate": { "maxSurge": 0, "maxUnavailable": "100%" } });

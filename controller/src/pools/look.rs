@@ -1,5 +1,6 @@
 //! One look at a pool: writes its Deployment and its status.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -74,6 +75,9 @@ async fn look(
     let pools = server::beside::<RunnerPool>(&context.kube, &pool.metadata);
     // The first status claims the pool for this installation.
     let is_ours = pool.status.as_ref().is_some_and(|status| status.summary.controller.is_some());
+    if is_ours {
+        memory.recorder.record(&sight, context).await;
+    }
     if is_ours && !memory.refusal.as_ref().is_some_and(|(at, _)| is_recent(*at, now)) {
         let applied = scale(context, &sight, &plan, &mut memory, cluster_id).await;
         // The pause counts from the end of the calls, or timeouts would use it up.
@@ -124,7 +128,7 @@ async fn scale(
     memory: &mut Memory,
     cluster_id: &str,
 ) -> Result<(), Trouble> {
-    let plan = &replace_drained(context, sight, *plan).await;
+    let plan = &replace_drained(context, sight, *plan, memory).await;
     let pool = &sight.pool;
     let runner = deployment::RunnerSetup {
         image: &context.settings.pools.runner_image,
@@ -135,15 +139,19 @@ async fn scale(
         defaults: context.settings.pools.pods.clone(),
     };
     // A pool whose PodTemplate has gone must still give its GPUs back.
-    let base =
-        template::of(context, pool, sight.is_automatic(), sight.load.runs > 0, &mut memory.base)
-            .await;
+    let is_in_use = sight.load.runs > 0 || sight.replicas() > 0;
+    let base = template::of(context, pool, sight.is_automatic(), is_in_use, &mut memory.base).await;
     let wanted = if sight.outage.is_none() { base.as_ref().ok() } else { None };
     let (whole, digests) =
         wanted.map(|base| deployment::build(pool, base.clone(), &runner, plan.replicas)).unzip();
     if let Some(write) = plan::write(sight, plan, memory, digests) {
         if (1..sight.replicas()).contains(&plan.replicas) {
             mark_busy(context, sight).await.map_err(trouble::refusal)?;
+        }
+        if let Some(whole) = &whole
+            && (plan.replicas > sight.replicas() || write == Write::Whole && plan.replicas > 0)
+        {
+            memory.recorder.prepare(sight, &deployment::sources(whole), context).await;
         }
         let deployments: Api<Bare<SeenDeployment>> =
             Api::namespaced(context.kube.clone(), namespace_of(&pool.metadata));
@@ -173,9 +181,12 @@ async fn scale(
 }
 
 /// Deletes drained pods that are idle. If a role or a policy forbids that, the pool goes through zero pods once all are idle.
-async fn replace_drained(context: &Context, sight: &Sight, plan: Plan) -> Plan {
+async fn replace_drained(context: &Context, sight: &Sight, plan: Plan, memory: &mut Memory) -> Plan {
     let pods = server::beside::<SeenPod>(&context.kube, &sight.pool.metadata);
-    for pod in sight.drained().filter(|pod| sight.held_by(pod) < Some(1)) {
+    let idle = Vec::from_iter(sight.drained().filter(|pod| sight.held_by(pod) < Some(1)));
+    let sources = BTreeSet::from_iter(idle.iter().flat_map(|pod| &pod.origin.sources).cloned());
+    memory.recorder.prepare(sight, &sources, context).await;
+    for pod in idle {
         if let Err(error) = server::delete(&pods, &pod.metadata).await {
             debug!(pod = name_of(&pod.metadata), %error, "cannot delete a drained pod");
             let is_forbidden = error.refusal().is_some() && !error.is_outdated();

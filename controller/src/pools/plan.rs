@@ -15,6 +15,7 @@ use ringrift_wire::pool::PoolLoad;
 
 use super::deployment::{Digests, gpu_milli};
 use super::full_name;
+use super::recording::Recorder;
 use super::seen::{SeenDeployment, SeenPod};
 use super::template::KnownTemplate;
 use super::trouble::Trouble;
@@ -91,6 +92,7 @@ pub(super) struct Memory {
     pub(super) base: Option<KnownTemplate>,
     /// [`SeenDeployment::template`] after the last apply, or at the first look.
     pub(super) template: Option<u64>,
+    pub(super) recorder: Recorder,
 }
 
 impl Memory {
@@ -103,6 +105,7 @@ impl Memory {
             of_kueue: None,
             base: None,
             template: None,
+            recorder: Recorder::default(),
         }
     }
 }

@@ -9,7 +9,7 @@ use k8s_openapi::api::events::v1::Event;
 use k8s_openapi::jiff::Timestamp;
 use ringrift_crds::condition::Reason;
 
-use super::seen::SeenPod;
+use super::seen::{SeenPod, uid};
 use super::trouble::Trouble;
 use crate::server::{name_of, namespace_of};
 
@@ -135,8 +135,4 @@ fn times(event: &Event) -> (Timestamp, Timestamp) {
 fn is_slow(pod: &SeenPod, now: Timestamp) -> bool {
     pod.starting_since
         .is_some_and(|since| now.duration_since(since).as_secs() >= SLOW_START_SECONDS)
-}
-
-fn uid(pod: &SeenPod) -> &str {
-    pod.metadata.uid.as_deref().unwrap_or_default()
 }

@@ -61,6 +61,10 @@ impl From<Pod> for SeenPod {
     }
 }
 
+pub(super) fn uid(pod: &SeenPod) -> &str {
+    pod.metadata.uid.as_deref().unwrap_or_default()
+}
+
 /// A Deployment with the label of a pool.
 #[derive(Debug, Clone, Deserialize, Resource)]
 #[resource(inherit = Deployment)]

@@ -11,6 +11,7 @@ use super::trouble::{self, Trouble};
 use crate::context::Context;
 use crate::events::{self, WARNING};
 use crate::origin::CONTAINER;
+use crate::server::bare::Bare;
 use crate::server::{self, in_time, namespace_of};
 
 /// The annotation by which a namespace names one of its PodTemplates.
@@ -26,19 +27,19 @@ pub(super) struct KnownTemplate {
     content: Option<PodTemplateSpec>,
 }
 
-/// A default is read again only for work, so idle pools cost no calls.
+/// A default is read again only while its pool has work or pods, so the others cost no calls.
 pub(super) async fn of(
     context: &Context,
     pool: &RunnerPool,
     is_automatic: bool,
-    has_runs: bool,
+    is_in_use: bool,
     known: &mut Option<KnownTemplate>,
 ) -> Result<Option<PodTemplateSpec>, Trouble> {
     let now = context.clock.monotonic();
     let generation = pool.metadata.generation;
     let own = &pool.spec.pod_template_name;
     if let Some(known) = known.as_ref().filter(|known| known.generation == generation)
-        && (now.saturating_sub(known.at) < READ_PERIOD || own.is_none() && !has_runs)
+        && (now.saturating_sub(known.at) < READ_PERIOD || own.is_none() && !is_in_use)
     {
         return Ok(known.content.clone());
     }
@@ -73,6 +74,18 @@ pub(super) async fn of(
         }
     }
     Ok(known.insert(KnownTemplate { at: now, generation, content }).content.clone())
+}
+
+/// The digest that pods would get from a pool and its own PodTemplate as they are now; `None` if they cannot be read.
+pub(crate) async fn inputs_now(namespace: &str, name: &str, cluster_id: &str, context: &Context) -> Option<u64> {
+    let text = server::text_of::<RunnerPool>(&context.kube, namespace, name).await.ok()?;
+    let Bare::<RunnerPool>(pool) = serde_json::from_str(&text).ok()?;
+    let mut base = None;
+    if let Some(name) = &pool.spec.pod_template_name {
+        let text = server::text_of::<PodTemplate>(&context.kube, namespace, name).await.ok()?;
+        base = deployment::template(name, &text).ok()?.template;
+    }
+    Some(deployment::inputs(&pool, base.as_ref(), &context.authorities, cluster_id))
 }
 
 /// The namespace and the name of the default.

@@ -94,13 +94,22 @@ async fn submit<K: Kind>(
     for pool in pool.into_iter().chain(train_pool) {
         make_pool(pool, context).await?;
     }
-    let created =
-        object.meta().creation_timestamp.as_ref().map_or_else(|| context.clock.wall(), |it| it.0);
-    let stale =
-        freshness::stale_runners([&submit.pool, &submit.train_pool], created, context).await?;
-    freshness::await_starts(&stale)?;
+    let namespace = namespace_of(object.meta());
+    for pool in object.control().runner_pool_name.iter().chain(object.pool_of_trainer()) {
+        freshness::await_rollout(namespace, pool, cluster_id, context).await?;
+    }
+    let pools = [&submit.pool, &submit.train_pool];
+    let stale = match &object.meta().creation_timestamp {
+        Some(created) if !was_held_back(object) => {
+            let stale = freshness::stale_runners(pools, created.0, context).await?;
+            freshness::await_starts(&stale)?;
+            stale
+        }
+        // It does not wait for pods that are starting, since it would then forget that it was held back.
+        _ => freshness::stale_runners(pools, context.clock.wall(), context).await?,
+    };
     freshness::drain(stale, context).await?;
-    let owner = Some(context.installation.owner(namespace_of(object.meta())));
+    let owner = Some(context.installation.owner(namespace));
     let submit = Submit { owner, cluster_id: Some(cluster_id.to_owned()), ..submit };
     let run_id = run_id::<K>(object.meta());
     match context.agents.submit(&submit).await {
@@ -116,6 +125,15 @@ async fn submit<K: Kind>(
         context.pool_has_work.notify_one();
     }
     Ok(())
+}
+
+/// Whether an object has waited for a person or for another object, so that its age says nothing about the images it expects.
+fn was_held_back<K: Kind>(object: &K) -> bool {
+    let reason = object.status().and_then(|status| Reason::parse(status.summary.reason.as_deref()?));
+    matches!(
+        reason,
+        Some(Reason::Suspended | Reason::Dependencies | Reason::EngineUnknown | Reason::QueueForbidden)
+    )
 }
 
 /// Sends the changed spec of a Training, with the pools for its image and resources.
@@ -205,10 +223,20 @@ async fn adjust<K: Kind>(
             info!(run_id = run.run_id, %error, "cannot make the pool of a run again");
         }
     }
-    match change(object, &run) {
-        Some(change) => Ok(context.agents.patch(&format!("/runs/{}", run.run_id), &change).await?),
-        None => Ok(run),
+    let Some(change) = change(object, &run) else { return Ok(run) };
+    if change.suspended == Some(false) {
+        let of_trainer = pool_of_trainer(object, context).await;
+        let stale = freshness::stale_runners([&run.pool, &of_trainer], context.clock.wall(), context).await?;
+        freshness::drain(stale, context).await?;
     }
+    Ok(context.agents.patch(&format!("/runs/{}", run.run_id), &change).await?)
+}
+
+/// The status of a Training names only the pool of its players.
+async fn pool_of_trainer<K: Kind>(object: &K, context: &Context) -> Option<String> {
+    object.generations()?;
+    let (built, _) = prepare(object, &[], &mut Reader::new(context), context).await.ok()?;
+    built.submit.train_pool
 }
 
 fn change<K: Kind>(object: &K, run: &RunStatus) -> Option<ChangeRun> {

@@ -6,10 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use k8s_openapi::NamespaceResourceScope;
-use k8s_openapi::api::core::v1::{ConfigMap, Secret};
 use k8s_openapi::jiff::Timestamp;
-use kube::api::Api;
 use ringrift_crds::condition::Reason;
 use ringrift_wire::problem::Code;
 use ringrift_wire::run::{Phase, RunStatus};
@@ -17,8 +14,9 @@ use ringrift_wire::tenancy::{Drain, Set};
 
 use super::StageError;
 use crate::context::Context;
-use crate::origin::{Origin, Origins, Source};
-use crate::server::{Stored, in_time};
+use crate::origin::{Origin, Origins};
+use crate::pools;
+use crate::values::Values;
 
 /// A short run can end before the kubelet has reported its pod. Its last status waits this long for the image.
 const IMAGE_WAIT_MAX: Duration = Duration::from_secs(3);
@@ -28,38 +26,50 @@ const ROUND_WAIT_MAX: Duration = Duration::from_secs(10);
 /// A runner that an object must not use.
 pub(super) type StaleRunner = (String, Arc<Origin>);
 
-/// The runners of these pools that are stale for an object of this time.
+/// The runners of these pools that are stale for an object that has been ready to run since this time.
 pub(super) async fn stale_runners(
     pools: [&Option<String>; 2],
-    created: Timestamp,
+    since: Timestamp,
     context: &Context,
 ) -> Result<Vec<StaleRunner>, StageError> {
     let mut stale = Vec::new();
     for pool in BTreeSet::from_iter(pools.into_iter().flatten()) {
         let runners = changeable(pool, context).await?;
         let namespace = pool.split(':').next().unwrap_or_default();
-        let mut changed = BTreeMap::new();
-        for source in BTreeSet::from_iter(runners.values().flat_map(|it| &it.sources)) {
-            let at = match source {
-                Source::Secret(name) => last_change::<Secret>(namespace, name, context).await,
-                Source::ConfigMap(name) => last_change::<ConfigMap>(namespace, name, context).await,
-                Source::Unknowable => None,
-            };
-            changed.insert(source, at);
-        }
-        stale.extend(runners.clone().into_iter().filter(|(_, it)| it.is_stale(created, &changed)));
+        let mut values = Values::default();
+        values.read(namespace, runners.values().flat_map(|origin| &origin.sources).collect(), context).await;
+        stale.extend(runners.into_iter().filter(|(_, origin)| origin.is_stale(since, values.digest(&origin.sources, context))));
     }
     Ok(stale)
 }
 
-/// The runners of a pool as of the next round, unless none of them has a source.
+/// Waits while a pool has pods from an earlier version of its spec or its PodTemplate. `kubectl apply` may have changed those a
+/// moment before it created the object, and the Deployment follows a few seconds later.
+pub(super) async fn await_rollout(namespace: &str, pool: &str, cluster_id: &str, context: &Context) -> Result<(), StageError> {
+    let present = |all: &Origins| {
+        let runners = all.get(&format!("{namespace}:{pool}"))?;
+        let live = runners.values().filter(|origin| origin.is_starting || origin.starts > 0);
+        Some(BTreeSet::from_iter(live.filter_map(|origin| origin.inputs)))
+    };
+    let present = context.origins.borrow().as_ref().and_then(present).unwrap_or_default();
+    if !present.is_empty()
+        && let Some(wanted) = pools::inputs_now(namespace, pool, cluster_id, context).await
+        && present != BTreeSet::from([wanted])
+    {
+        let text = format!("the RunnerPool {pool} has changed, and still has earlier pods; `kubectl get rrp {pool}` shows its state");
+        return Err(StageError::Waits(Reason::RunnersStarting, text));
+    }
+    Ok(())
+}
+
+/// The runners of a pool as of the next round, unless none of them can be stale.
 async fn changeable(
     pool: &str,
     context: &Context,
 ) -> Result<BTreeMap<String, Arc<Origin>>, StageError> {
     let mut origins = context.origins.subscribe();
     let is_fixed =
-        |all: &Origins| all.get(pool).into_iter().flatten().all(|(_, it)| it.sources.is_empty());
+        |all: &Origins| all.get(pool).into_iter().flatten().all(|(_, origin)| origin.is_fixed());
     if origins.borrow_and_update().as_ref().is_some_and(is_fixed) {
         return Ok(BTreeMap::new());
     }
@@ -73,23 +83,9 @@ async fn changeable(
     Ok(origins.borrow().as_ref().and_then(|all| all.get(pool).cloned()).unwrap_or_default())
 }
 
-/// Reads only metadata. `None` if that is forbidden, or does not tell.
-async fn last_change<K: Stored<Scope = NamespaceResourceScope>>(
-    namespace: &str,
-    name: &str,
-    context: &Context,
-) -> Option<Timestamp> {
-    let found = in_time(Api::<K>::namespaced(context.kube.clone(), namespace).get_metadata(name))
-        .await
-        .ok()?
-        .metadata;
-    let written = found.managed_fields?.into_iter().filter_map(|it| it.time).max()?;
-    Some(written.max(found.creation_timestamp?).0)
-}
-
 /// Replacing pods that are still starting would let a stream of new objects starve the pool.
 pub(super) fn await_starts(stale: &[StaleRunner]) -> Result<(), StageError> {
-    if stale.iter().all(|(_, it)| it.is_running) {
+    if stale.iter().all(|(_, origin)| !origin.is_starting) {
         return Ok(());
     }
     let text = "it needs new pods, and waits until the earlier pods of its pool have started";

@@ -100,6 +100,7 @@ impl Server {
             installation: Installation { name: name.to_owned(), uid: name.into() },
             settings: Settings { lost_runs, ..settings("") },
             authorities: Vec::new(),
+            trust: None,
             metrics: Metrics::new().unwrap(),
             clock: Clock::start(),
             outage: Default::default(),
