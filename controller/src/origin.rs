@@ -84,13 +84,18 @@ impl Origin {
         let is_running = runner_of(status).is_some_and(is_running);
         let is_pending = status.phase.as_deref() == Some("Pending");
         let is_starting = !is_running && is_pending && !is_in_trouble;
-        let statuses = status.init_container_statuses.iter().chain(&status.container_statuses).flatten();
-        let restarts: u32 = statuses.clone().map(|container| container.restart_count.unsigned_abs()).fold(0, u32::saturating_add);
+        let statuses =
+            status.init_container_statuses.iter().chain(&status.container_statuses).flatten();
+        let restarts: u32 = statuses
+            .clone()
+            .map(|container| container.restart_count.unsigned_abs())
+            .fold(0, u32::saturating_add);
         let mut of_user = statuses.filter(|container| container.name != INSTALLER);
         let has_started = of_user.any(is_running_or_done);
         let has_read = has_started || is_starting && status.start_time.is_some();
         let sources = sources(spec);
-        let mut early = spec.init_containers.iter().flatten().filter(|container| container.name != INSTALLER);
+        let mut early =
+            spec.init_containers.iter().flatten().filter(|container| container.name != INSTALLER);
         let pulls_early = sources.is_none() || early.any(is_always_pulled);
         let pulls = pulls_early || spec.containers.iter().any(is_always_pulled);
         let pulled_since = if pulls_early {
@@ -145,7 +150,8 @@ fn is_running_or_done(container: &ContainerStatus) -> bool {
 
 fn initialized_at(status: &PodStatus) -> Option<Timestamp> {
     let mut conditions = status.conditions.iter().flatten();
-    let initialized = conditions.find(|condition| condition.type_ == "Initialized" && condition.status == "True")?;
+    let initialized = conditions
+        .find(|condition| condition.type_ == "Initialized" && condition.status == "True")?;
     Some(initialized.last_transition_time.as_ref()?.0)
 }
 
@@ -160,7 +166,9 @@ pub(crate) fn sources(pod: &PodSpec) -> Option<BTreeSet<Source>> {
     let mut maps = Vec::new();
     let mut mounted = BTreeSet::new();
     for container in pod.init_containers.iter().flatten().chain(&pod.containers) {
-        for from in container.env.iter().flatten().filter_map(|variable| variable.value_from.as_ref()) {
+        for from in
+            container.env.iter().flatten().filter_map(|variable| variable.value_from.as_ref())
+        {
             secrets.extend(from.secret_key_ref.as_ref().map(|key| &key.name));
             maps.extend(from.config_map_key_ref.as_ref().map(|key| &key.name));
         }
@@ -174,9 +182,15 @@ pub(crate) fn sources(pod: &PodSpec) -> Option<BTreeSet<Source>> {
     for volume in pod.volumes.iter().flatten().filter(|volume| mounted.contains(&volume.name)) {
         secrets.extend(volume.secret.as_ref().and_then(|secret| secret.secret_name.as_ref()));
         maps.extend(volume.config_map.as_ref().map(|map| &map.name));
-        for part in volume.projected.iter().flat_map(|projected| projected.sources.iter().flatten()) {
+        for part in volume.projected.iter().flat_map(|projected| projected.sources.iter().flatten())
+        {
             secrets.extend(part.secret.as_ref().map(|secret| &secret.name));
-            maps.extend(part.config_map.as_ref().map(|map| &map.name).filter(|name| *name != CLUSTER_AUTHORITY));
+            maps.extend(
+                part.config_map
+                    .as_ref()
+                    .map(|map| &map.name)
+                    .filter(|name| *name != CLUSTER_AUTHORITY),
+            );
         }
     }
     let secrets = secrets.into_iter().cloned().map(Source::Secret);
@@ -217,7 +231,8 @@ mod tests {
     #[test]
     fn a_tag_that_is_always_pulled_is_stale_for_later_objects() {
         let stale = |list, image, policy| {
-            let origin = origin(pod(list, json!({ "image": image, "imagePullPolicy": policy })), false);
+            let origin =
+                origin(pod(list, json!({ "image": image, "imagePullPolicy": policy })), false);
             [4, 5, 10].map(|second| origin.is_stale(at(second), None))
         };
         assert_eq!(stale("containers", "a", "Always"), [false, false, true]);
@@ -246,7 +261,8 @@ mod tests {
     #[test]
     fn a_pod_in_trouble_has_only_the_values_of_containers_that_have_run() {
         for (name, is_stale) in [(INSTALLER, false), ("any", true)] {
-            let mut pod = pod("initContainers", json!({ "envFrom": [{ "secretRef": { "name": "s" } }] }));
+            let mut pod =
+                pod("initContainers", json!({ "envFrom": [{ "secretRef": { "name": "s" } }] }));
             pod["status"]["initContainerStatuses"] = json!([{
                 "name": name, "image": "x", "imageID": "", "ready": true, "restartCount": 0, "state": { "terminated": { "exitCode": 0 } },
             }]);

@@ -3,11 +3,11 @@
 //! Once a second the controller tells the agents why pools lack runners, and gets the work of all pools in return. So the API
 //! server sees a pool grow and shrink, and never a task.
 
-mod base;
 mod deployment;
 mod diagnosis;
 mod event_watches;
 mod lanes;
+mod layers;
 mod look;
 mod plan;
 mod preparation;
@@ -37,9 +37,9 @@ use ringrift_spec::resources::pool::runner;
 use ringrift_wire::pool::{PodKeys, PoolLoad, PoolObstacles, Pools, RunnerImages};
 use ringrift_wire::tenancy::Set;
 use seen::{SeenDeployment, SeenPod};
+pub(crate) use template::inputs_now;
 use tokio::sync::Semaphore;
 use tracing::{debug, warn};
-pub(crate) use template::inputs_now;
 use trouble::Trouble;
 
 use crate::agents_error;

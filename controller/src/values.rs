@@ -25,7 +25,12 @@ pub(crate) struct Values(BTreeMap<Source, Option<String>>);
 
 impl Values {
     /// Reads these sources again.
-    pub(crate) async fn read(&mut self, namespace: &str, sources: BTreeSet<&Source>, context: &Context) {
+    pub(crate) async fn read(
+        &mut self,
+        namespace: &str,
+        sources: BTreeSet<&Source>,
+        context: &Context,
+    ) {
         for source in sources {
             self.0.insert(source.clone(), digest(namespace, source, context).await);
         }
@@ -34,7 +39,8 @@ impl Values {
     /// One digest of these sources; `None` unless all of them were read. It stands on pods, so it has a secret key: viewers could
     /// guess a password from a plain one.
     pub(crate) fn digest(&self, sources: &BTreeSet<Source>, context: &Context) -> Option<u64> {
-        let parts: Option<Vec<&String>> = sources.iter().map(|source| self.0.get(source)?.as_ref()).collect();
+        let parts: Option<Vec<&String>> =
+            sources.iter().map(|source| self.0.get(source)?.as_ref()).collect();
         let text = json!({ "values of a pod": parts? }).to_string();
         let keyed = context.trust.as_ref().map_or(text.clone(), |trust| trust.sign(&text));
         digest_of(keyed.as_bytes()).first_chunk().map(|bytes| u64::from_be_bytes(*bytes))
@@ -44,7 +50,9 @@ impl Values {
 async fn digest(namespace: &str, source: &Source, context: &Context) -> Option<String> {
     let text = match source {
         Source::Secret(name) => server::text_of::<Secret>(&context.kube, namespace, name).await,
-        Source::ConfigMap(name) => server::text_of::<ConfigMap>(&context.kube, namespace, name).await,
+        Source::ConfigMap(name) => {
+            server::text_of::<ConfigMap>(&context.kube, namespace, name).await
+        }
     };
     let contents: Option<Contents> = match text {
         Ok(text) => Some(serde_json::from_str(&text).ok()?),

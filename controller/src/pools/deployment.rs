@@ -14,8 +14,8 @@ use ringrift_wire::pool::audience;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 
-use super::base::{self, merge};
 use super::full_name;
+use super::layers::{self, merge};
 use super::trouble::Trouble;
 use crate::args::{PodDefaults, RunnerUser};
 use crate::origin::{self, CONTAINER, INPUTS, INSTALLER, Source};
@@ -97,7 +97,12 @@ pub(super) fn digest(value: &Value) -> u64 {
 }
 
 /// See [`Digests::inputs`].
-pub(super) fn inputs(pool: &RunnerPool, base: Option<&PodTemplateSpec>, authorities: &[String], cluster_id: &str) -> u64 {
+pub(super) fn inputs(
+    pool: &RunnerPool,
+    base: Option<&PodTemplateSpec>,
+    authorities: &[String],
+    cluster_id: &str,
+) -> u64 {
     let mut spec = json!(pool.spec);
     for of_size in ["runners", "suspend", "targetWaitSeconds"] {
         spec[of_size] = Value::Null;
@@ -131,11 +136,14 @@ pub(super) fn build(
     });
     merge(&mut template["spec"], placement(pool, &runner.defaults));
     if let Some(base) = base {
-        base::add(&mut template, base, &pool.spec);
+        layers::add_base(&mut template, base, &pool.spec);
     }
     add_shared_memory(&mut template["spec"]);
     merge(&mut template, json!({ "metadata": { "labels": pool.spec.pod_labels } }));
-    merge(&mut template, json!({ "metadata": { "labels": labels, "annotations": { INPUTS: format!("{inputs:016x}") } } }));
+    merge(
+        &mut template,
+        json!({ "metadata": { "labels": labels, "annotations": { INPUTS: format!("{inputs:016x}") } } }),
+    );
     merge(&mut labels, json!({ KUEUE_QUEUE: pool.spec.kueue_queue_name }));
     // The old pods go first, since the new ones need their GPUs. `Recreate` would wait for ever for a pod on a dead node.
     let strategy = json!({ "type": "RollingUpdate", "rollingUpdate": { "maxSurge": 0, "maxUnavailable": "100%" } });

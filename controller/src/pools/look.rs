@@ -181,7 +181,12 @@ async fn scale(
 }
 
 /// Deletes drained pods that are idle. If a role or a policy forbids that, the pool goes through zero pods once all are idle.
-async fn replace_drained(context: &Context, sight: &Sight, plan: Plan, memory: &mut Memory) -> Plan {
+async fn replace_drained(
+    context: &Context,
+    sight: &Sight,
+    plan: Plan,
+    memory: &mut Memory,
+) -> Plan {
     let pods = server::beside::<SeenPod>(&context.kube, &sight.pool.metadata);
     let idle = Vec::from_iter(sight.drained().filter(|pod| sight.held_by(pod) < Some(1)));
     let sources = BTreeSet::from_iter(idle.iter().flat_map(|pod| &pod.origin.sources).cloned());

@@ -27,8 +27,15 @@ pub(super) struct Recorder {
 
 impl Recorder {
     /// Must precede a call that makes Kubernetes create pods with these sources.
-    pub(super) async fn prepare(&mut self, sight: &Sight, sources: &BTreeSet<Source>, context: &Context) {
-        self.values.read(namespace_of(&sight.pool.metadata), sources.iter().collect(), context).await;
+    pub(super) async fn prepare(
+        &mut self,
+        sight: &Sight,
+        sources: &BTreeSet<Source>,
+        context: &Context,
+    ) {
+        self.values
+            .read(namespace_of(&sight.pool.metadata), sources.iter().collect(), context)
+            .await;
     }
 
     /// Annotates the pods that have appeared, or have started a container.
@@ -53,8 +60,10 @@ impl Recorder {
                 None => earlier.digest(sources, context),
             };
             let now = self.values.digest(sources, context);
-            let record = ValuesRecord { starts: pod.origin.starts, digest: now.filter(|_| now == before) };
-            let metadata = json!({ "uid": uid(pod), "annotations": { VALUES: record.to_string() } });
+            let record =
+                ValuesRecord { starts: pod.origin.starts, digest: now.filter(|_| now == before) };
+            let metadata =
+                json!({ "uid": uid(pod), "annotations": { VALUES: record.to_string() } });
             let patch = Patch::Merge(json!({ "metadata": metadata }));
             let name = name_of(&pod.metadata);
             if let Err(error) = in_time(pods.patch(name, &PatchParams::default(), &patch)).await {
@@ -73,4 +82,3 @@ impl Recorder {
         self.written.get(uid(pod)).copied().or(pod.origin.values)
     }
 }
-

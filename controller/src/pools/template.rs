@@ -77,7 +77,12 @@ pub(super) async fn of(
 }
 
 /// The digest that pods would get from a pool and its own PodTemplate as they are now; `None` if they cannot be read.
-pub(crate) async fn inputs_now(namespace: &str, name: &str, cluster_id: &str, context: &Context) -> Option<u64> {
+pub(crate) async fn inputs_now(
+    namespace: &str,
+    name: &str,
+    cluster_id: &str,
+    context: &Context,
+) -> Option<u64> {
     let text = server::text_of::<RunnerPool>(&context.kube, namespace, name).await.ok()?;
     let Bare::<RunnerPool>(pool) = serde_json::from_str(&text).ok()?;
     let mut base = None;

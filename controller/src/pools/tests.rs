@@ -94,7 +94,10 @@ fn each_failure_of_a_pod_is_one_word_and_a_sentence() {
     };
     for (pod, expected) in [
         (waiting("ImagePullBackOff"), "ImagePullFailed: the container runner: the kubelet's words"),
-        (waiting("CreateContainerConfigError"), "ContainerRefused: the container runner: the kubelet's words"),
+        (
+            waiting("CreateContainerConfigError"),
+            "ContainerRefused: the container runner: the kubelet's words",
+        ),
         (
             container(
                 json!({ "terminated": { "exitCode": 1, "message": "a\nexec format error\n" } }),
@@ -265,7 +268,10 @@ fn a_runner_that_ran_out_of_memory_is_reported_for_a_minute_and_does_not_stall_i
     };
     assert_eq!(
         found("runner", "OOMKilled", "2026-01-01T00:00:59Z"),
-        Some("the container runner of the pod p0 ran out of memory; raise resources.memory".to_owned())
+        Some(
+            "the container runner of the pod p0 ran out of memory; raise resources.memory"
+                .to_owned()
+        )
     );
     assert_eq!(found("runner", "OOMKilled", "2026-01-01T00:01:00Z"), None);
     assert_eq!(found("runner", "OOMKilled", "2025-12-31T23:00:00Z"), None);

@@ -159,7 +159,10 @@ fn of_end(pod: &str, container: &str, ended: &ContainerStateTerminated) -> Troub
         } else {
             "raise its resources.limits.memory in the PodTemplate"
         };
-        return Trouble::new(Reason::RunnerOutOfMemory, format!("{subject} ran out of memory; {remedy}"));
+        return Trouble::new(
+            Reason::RunnerOutOfMemory,
+            format!("{subject} ran out of memory; {remedy}"),
+        );
     }
     let output = last_lines(ended.message.as_deref().unwrap_or_default());
     let output = if output.is_empty() { "it printed nothing" } else { &output };

@@ -25,7 +25,10 @@ const PHRASES: [(&str, &str); 15] = [
     ),
     ("name another one by --cwd, or use --scratch", "set another workingDir, or none"),
     ("start an agent with --slots above 0", "name an image, or set the chart's agents.enabled"),
-    (" --max-running N` changes that", " --max-running N` changes that, or limits.running of its WorkQueue"),
+    (
+        " --max-running N` changes that",
+        " --max-running N` changes that, or limits.running of its WorkQueue",
+    ),
 ];
 
 pub(super) fn for_manifest(mut run: RunStatus) -> RunStatus {
@@ -49,7 +52,11 @@ mod tests {
     /// Its lines that end with a backslash are joined, as in string literals.
     fn source_in(path: &Path) -> String {
         if path.is_dir() {
-            return path.read_dir().unwrap().map(|entry| source_in(&entry.unwrap().path())).collect();
+            return path
+                .read_dir()
+                .unwrap()
+                .map(|entry| source_in(&entry.unwrap().path()))
+                .collect();
         }
         let text = std::fs::read_to_string(path).unwrap_or_default();
         text.split("\\\n").map(str::trim_start).collect()

@@ -129,10 +129,16 @@ async fn submit<K: Kind>(
 
 /// Whether an object has waited for a person or for another object, so that its age says nothing about the images it expects.
 fn was_held_back<K: Kind>(object: &K) -> bool {
-    let reason = object.status().and_then(|status| Reason::parse(status.summary.reason.as_deref()?));
+    let reason =
+        object.status().and_then(|status| Reason::parse(status.summary.reason.as_deref()?));
     matches!(
         reason,
-        Some(Reason::Suspended | Reason::Dependencies | Reason::EngineUnknown | Reason::QueueForbidden)
+        Some(
+            Reason::Suspended
+                | Reason::Dependencies
+                | Reason::EngineUnknown
+                | Reason::QueueForbidden
+        )
     )
 }
 
@@ -226,7 +232,9 @@ async fn adjust<K: Kind>(
     let Some(change) = change(object, &run) else { return Ok(run) };
     if change.suspended == Some(false) {
         let of_trainer = pool_of_trainer(object, context).await;
-        let stale = freshness::stale_runners([&run.pool, &of_trainer], context.clock.wall(), context).await?;
+        let stale =
+            freshness::stale_runners([&run.pool, &of_trainer], context.clock.wall(), context)
+                .await?;
         freshness::drain(stale, context).await?;
     }
     Ok(context.agents.patch(&format!("/runs/{}", run.run_id), &change).await?)

@@ -37,15 +37,26 @@ pub(super) async fn stale_runners(
         let runners = changeable(pool, context).await?;
         let namespace = pool.split(':').next().unwrap_or_default();
         let mut values = Values::default();
-        values.read(namespace, runners.values().flat_map(|origin| &origin.sources).collect(), context).await;
-        stale.extend(runners.into_iter().filter(|(_, origin)| origin.is_stale(since, values.digest(&origin.sources, context))));
+        values
+            .read(namespace, runners.values().flat_map(|origin| &origin.sources).collect(), context)
+            .await;
+        stale.extend(
+            runners.into_iter().filter(|(_, origin)| {
+                origin.is_stale(since, values.digest(&origin.sources, context))
+            }),
+        );
     }
     Ok(stale)
 }
 
 /// Waits while a pool has pods from an earlier version of its spec or its PodTemplate. `kubectl apply` may have changed those a
 /// moment before it created the object, and the Deployment follows a few seconds later.
-pub(super) async fn await_rollout(namespace: &str, pool: &str, cluster_id: &str, context: &Context) -> Result<(), StageError> {
+pub(super) async fn await_rollout(
+    namespace: &str,
+    pool: &str,
+    cluster_id: &str,
+    context: &Context,
+) -> Result<(), StageError> {
     let present = |all: &Origins| {
         let runners = all.get(&format!("{namespace}:{pool}"))?;
         let live = runners.values().filter(|origin| origin.is_starting || origin.starts > 0);
@@ -56,7 +67,9 @@ pub(super) async fn await_rollout(namespace: &str, pool: &str, cluster_id: &str,
         && let Some(wanted) = pools::inputs_now(namespace, pool, cluster_id, context).await
         && present != BTreeSet::from([wanted])
     {
-        let text = format!("the RunnerPool {pool} has changed, and still has earlier pods; `kubectl get rrp {pool}` shows its state");
+        let text = format!(
+            "the RunnerPool {pool} has changed, and still has earlier pods; `kubectl get rrp {pool}` shows its state"
+        );
         return Err(StageError::Waits(Reason::RunnersStarting, text));
     }
     Ok(())

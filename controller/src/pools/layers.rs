@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use crate::origin::CONTAINER;
 
 /// Adds `base` to `ours`, the pod template of a pool with this spec.
-pub(super) fn add(ours: &mut Value, mut base: PodTemplateSpec, spec: &RunnerPoolSpec) {
+pub(super) fn add_base(ours: &mut Value, mut base: PodTemplateSpec, spec: &RunnerPoolSpec) {
     let own_pod = ours["spec"].clone();
     if let Some(pod) = &mut base.spec {
         remove_conflicts(pod, &own_pod, spec);
@@ -64,7 +64,9 @@ fn remove_from_runner(runner: &mut Container, ours: &Value, spec: &RunnerPoolSpe
     runner.command = None;
     runner.args = None;
     // A variable may not have both a value and a source.
-    let own_names = Vec::from_iter(ours["env"].as_array().into_iter().flatten().map(|variable| &variable["name"]));
+    let own_names = Vec::from_iter(
+        ours["env"].as_array().into_iter().flatten().map(|variable| &variable["name"]),
+    );
     if let Some(variables) = &mut runner.env {
         variables.retain(|variable| own_names.iter().all(|name| **name != variable.name));
     }
