@@ -87,6 +87,9 @@ pub struct RunnerArgs {
     /// Mebibytes of memory at which the kernel kills the container [default: --memory-mib]
     #[arg(long)]
     memory_limit_mib: Option<u32>,
+    /// Directory in memory to empty whenever no program runs
+    #[arg(long, value_name = "PATH")]
+    shared_memory: Option<PathBuf>,
     /// GPUs that the pod has; finding fewer is a fault [default: those that the drivers show]
     #[arg(long)]
     gpus: Option<u16>,
@@ -231,6 +234,7 @@ fn of_image(args: &RunnerArgs) -> Result<PodConfig, RunError> {
         environment,
         folder: folder.filter(|folder| folder != "/"),
         memory_limit_mib,
+        shared_memory: args.shared_memory.clone(),
         logs_json: args.log_format == Format::Json,
     })
 }

@@ -1,6 +1,7 @@
 //! The Deployment of a pool. Its pods meet the profile `restricted` of the Pod Security Standards, unless the pool asks for root.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 
 use k8s_openapi::api::core::v1::{PodSpec, PodTemplate, PodTemplateSpec};
 use kube::Resource as _;
@@ -139,6 +140,11 @@ pub(super) fn build(
         layers::add_base(&mut template, base, &pool.spec);
     }
     add_shared_memory(&mut template["spec"]);
+    if is_shared_memory_private(&template["spec"]) {
+        let runner =
+            json!({ "name": CONTAINER, "command": [format!("--shared-memory={SHARED_MEMORY}")] });
+        merge(&mut template["spec"], json!({ "containers": [runner] }));
+    }
     merge(&mut template, json!({ "metadata": { "labels": pool.spec.pod_labels } }));
     merge(
         &mut template,
@@ -252,11 +258,7 @@ fn placement(pool: &RunnerPool, defaults: &PodDefaults) -> Value {
 /// Replaces the runtime's 64 MB, which are too few for data loaders, unless the PodTemplate has done so.
 fn add_shared_memory(pod: &mut Value) {
     let runner = &pod["containers"][0];
-    let mounts = runner["volumeMounts"].as_array().into_iter().flatten();
-    let is_mounted = mounts
-        .filter_map(|mount| mount["mountPath"].as_str())
-        .any(|path| path.trim_end_matches('/') == SHARED_MEMORY);
-    if is_mounted || pod["hostIPC"] == true {
+    if volume_of_shared_memory(runner).is_some() || pod["hostIPC"] == true {
         return;
     }
     // Its files count as memory and outlive the container. With the whole limit, they could keep a runner from starting again.
@@ -269,6 +271,32 @@ fn add_shared_memory(pod: &mut Value) {
             "volumes": [{ "name": "ringrift-shm", "emptyDir": { "medium": "Memory", "sizeLimit": size } }],
         }),
     );
+}
+
+fn entries(list: &Value) -> impl Iterator<Item = &Value> {
+    list.as_array().into_iter().flatten()
+}
+
+fn volume_of_shared_memory(runner: &Value) -> Option<&Value> {
+    let is_it = |mount: &&Value| {
+        mount["mountPath"].as_str().is_some_and(|path| path.trim_end_matches('/') == SHARED_MEMORY)
+    };
+    entries(&runner["volumeMounts"]).find(is_it).map(|mount| &mount["name"])
+}
+
+/// Whether only tasks write there. The runner must not remove the files of the node, of an init container or of a sidecar.
+fn is_shared_memory_private(pod: &Value) -> bool {
+    let Some(name) = volume_of_shared_memory(&pod["containers"][0]) else { return false };
+    let containers = entries(&pod["initContainers"]).chain(entries(&pod["containers"]));
+    let mounts =
+        Vec::from_iter(containers.flat_map(|container| entries(&container["volumeMounts"])));
+    let is_below = |mount: &&Value| {
+        mount["mountPath"].as_str().is_some_and(|path| Path::new(path).starts_with(SHARED_MEMORY))
+    };
+    let users = mounts.into_iter().filter(|mount| mount["name"] == *name || is_below(mount));
+    let is_empty_dir = entries(&pod["volumes"])
+        .any(|volume| volume["name"] == *name && volume["emptyDir"].is_object());
+    is_empty_dir && users.count() == 1
 }
 
 /// Thousandths of the GPUs of one pod; `None` if the pool asks for none.

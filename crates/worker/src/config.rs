@@ -87,6 +87,8 @@ pub struct PodConfig {
     pub folder: Option<String>,
     /// The memory limit of the container in mebibytes, if it has one.
     pub memory_limit_mib: Option<u32>,
+    /// A directory in memory that only its tasks use.
+    pub shared_memory: Option<PathBuf>,
     /// Whether the log of the container is in JSON.
     pub logs_json: bool,
 }

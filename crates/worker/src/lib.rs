@@ -138,6 +138,9 @@ pub fn run(
         if let Some(limit_mib) = config.pod.as_ref().and_then(|pod| pod.memory_limit_mib) {
             supervisors.watch_pod_memory(limit_mib, opened.suspect_path());
         }
+        if let Some(directory) = config.pod.as_ref().and_then(|pod| pod.shared_memory.clone()) {
+            supervisors.own_shared_memory(directory);
+        }
         let lease = Timing::of(config.lease).lease();
         let (inheritance, rests_until) =
             Inheritance::new(successor, had_another, leftover, clock.since_boot(), lease);

@@ -30,6 +30,7 @@ pub(crate) mod object;
 mod pod_memory;
 mod reply;
 pub(crate) mod reuse;
+mod shared_memory;
 mod successor;
 mod supervisor;
 mod trash;
@@ -319,6 +320,7 @@ async fn prepare(attempt: &Attempt) -> Result<Child, String> {
     let supervisor = attempt
         .supervisors
         .take()
+        .await
         .map_err(|error| format!("cannot start a task supervisor: {error}"))?;
     supervisor
         .ready_for(attempt)
@@ -413,6 +415,7 @@ async fn end(
     child.end_checkpoint(attempt, is_evicted);
     let (ending, captured, _inherited) = child.finish(attempt).await;
     clear(attempt).await;
+    attempt.supervisors.clear_shared_memory().await;
     let ending = match asked {
         Some((asked, _grace)) => asked,
         None if attempt.reply.is_some() && ending == (Ending::Exited { code: 0 }) => {

@@ -59,7 +59,10 @@ fn whole_divided_and_shared_gpus_count_and_only_those_of_other_makers_are_assume
     ] {
         let spec = json!({ "image": "x", "resources": { name: 2 } });
         let pod = pod(&["--runner-gpu-runtime-class=gpus"], spec, Value::Null);
-        assert!(pod["containers"][0]["command"].as_array().unwrap().contains(&json!(last)), "{pod}");
+        assert!(
+            pod["containers"][0]["command"].as_array().unwrap().contains(&json!(last)),
+            "{pod}"
+        );
         assert_eq!(pod.to_string().contains("--assume-gpus"), name.starts_with("mthreads"));
         assert_eq!(pod["runtimeClassName"], "gpus");
     }
@@ -129,6 +132,27 @@ fn shared_memory_is_half_of_the_limit_unless_the_template_has_its_own() {
         json!({ "name": "runner", "volumeMounts": [{ "name": "own", "mountPath": "/dev/shm/" }] });
     for base in [json!({ "containers": [own] }), json!({ "containers": [], "hostIPC": true })] {
         assert!(!pod(&[], plain(), json!({ "spec": base })).to_string().contains("ringrift-shm"));
+    }
+}
+
+#[test]
+fn shared_memory_is_cleared_unless_others_have_files_there() {
+    let mount = |path| json!({ "name": "own", "mountPath": path });
+    let runner = json!({ "name": "runner", "volumeMounts": [mount("/dev/shm")] });
+    let fetch = json!({ "name": "fetch", "volumeMounts": [mount("/data")] });
+    let below = json!({ "name": "runner", "volumeMounts": [mount("/dev/shm/data")] });
+    let in_memory = json!([{ "name": "own", "emptyDir": { "medium": "Memory" } }]);
+    let of_node = json!([{ "name": "own", "hostPath": { "path": "/dev/shm" } }]);
+    for (base, is_cleared) in [
+        (json!({ "containers": [] }), true),
+        (json!({ "containers": [runner], "volumes": in_memory }), true),
+        (json!({ "containers": [runner], "initContainers": [fetch], "volumes": in_memory }), false),
+        (json!({ "containers": [runner], "volumes": of_node }), false),
+        (json!({ "containers": [below], "volumes": of_node }), false),
+        (json!({ "containers": [], "hostIPC": true }), false),
+    ] {
+        let pod = pod(&[], plain(), json!({ "spec": base }));
+        assert_eq!(pod.to_string().contains("--shared-memory=/dev/shm"), is_cleared, "{base}");
     }
 }
 

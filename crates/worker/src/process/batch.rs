@@ -74,7 +74,7 @@ async fn of_programs(
     attempts: Vec<(&Attempt, Deadline)>,
     stop: impl Future<Output = ()> + Send,
 ) -> BatchResult {
-    let Ok(supervisor) = first.supervisors.take().and_then(|it| it.ready_for(first)) else {
+    let Ok(supervisor) = first.supervisors.take().await.and_then(|it| it.ready_for(first)) else {
         return BatchResult::default();
     };
     let mut prepared = Vec::new();
@@ -99,6 +99,7 @@ async fn of_programs(
         for attempt in prepared {
             clear(attempt).await;
         }
+        first.supervisors.clear_shared_memory().await;
     };
     // The running program needs its deadlines, also if the disk hangs. The next agent removes the folders that are left.
     let _is_cleared =

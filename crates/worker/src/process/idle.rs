@@ -159,6 +159,11 @@ impl<L> IdlePrograms<L> {
         self.take_all(|it| it.programs_key() == Some(key))
     }
 
+    /// Drops the programs that have ended by themselves.
+    pub(super) fn retain(&mut self, mut is_alive: impl FnMut(&mut L) -> bool) {
+        self.programs.retain_mut(|program| is_alive(&mut program.supervisor));
+    }
+
     fn take_all(&mut self, is_meant: impl Fn(&IdleProgram<L>) -> bool) -> Vec<L> {
         self.programs.extract_if(.., |it| is_meant(it)).map(|it| it.supervisor).collect()
     }

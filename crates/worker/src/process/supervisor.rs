@@ -20,6 +20,7 @@ use tokio::process::Child;
 use super::checkpoint::{CheckpointDir, CheckpointRoot};
 use super::idle::IdlePrograms;
 use super::pod_memory::{MemoryLevel, PodMemory};
+use super::shared_memory::{InUse, SharedMemory};
 use super::tree::groups_in_session;
 use super::{Attempt, DISCONNECTED_MAX, Interruption, KILL_WAIT_MAX};
 
@@ -40,6 +41,8 @@ pub struct Supervisors {
     idle: Arc<Mutex<IdlePrograms<Supervisor>>>,
     /// `None` outside a pod.
     pub(super) pod_memory: Option<PodMemory>,
+    /// `None` outside a pod, and where other containers use it too.
+    shared_memory: Option<SharedMemory>,
     /// `None` if tasks get no checkpoint directories.
     pub(crate) checkpoints: Option<Arc<CheckpointRoot>>,
 }
@@ -59,6 +62,7 @@ impl Supervisors {
             ready,
             idle: Arc::new(Mutex::new(IdlePrograms::new(slots))),
             pod_memory: None,
+            shared_memory: None,
             checkpoints: None,
         }
     }
@@ -73,6 +77,23 @@ impl Supervisors {
             Ok(memory) => self.pod_memory = Some(memory),
             Err(error) => tracing::warn!(%error, "cannot watch the memory of this pod"),
         }
+    }
+
+    /// Empties this directory whenever no program runs or waits for a task.
+    pub(crate) fn own_shared_memory(&mut self, directory: PathBuf) {
+        self.shared_memory = Some(SharedMemory::new(directory));
+    }
+
+    pub(super) async fn clear_shared_memory(&self) -> Option<InUse> {
+        let memory = self.shared_memory.as_ref()?;
+        self.idle().retain(|supervisor| {
+            let is_ready = supervisor.is_ready();
+            if !is_ready {
+                supervisor.tell(&Order::Kill);
+            }
+            is_ready
+        });
+        Some(memory.clear_if_unused().await)
     }
 
     /// Whether programs go on when this agent ends, and wait for the next one.
@@ -94,7 +115,14 @@ impl Supervisors {
     }
 
     /// A supervisor that waits for a program.
-    pub(super) fn take(&self) -> io::Result<Supervisor> {
+    pub(super) async fn take(&self) -> io::Result<Supervisor> {
+        let shared_memory = self.clear_shared_memory().await;
+        let mut supervisor = self.take_ready()?;
+        supervisor.shared_memory = shared_memory;
+        Ok(supervisor)
+    }
+
+    fn take_ready(&self) -> io::Result<Supervisor> {
         // Each turn takes one away.
         loop {
             let ready = self.ready.lock().unwrap_or_else(PoisonError::into_inner).pop();
@@ -193,6 +221,7 @@ impl Supervisors {
     /// Keeps a supervisor for the next program. The one before has ended, with all its processes.
     pub(super) fn put_back(&self, mut supervisor: Supervisor) {
         supervisor.group = None;
+        supervisor.shared_memory = None;
         self.ready.lock().unwrap_or_else(PoisonError::into_inner).push(supervisor);
     }
 }
@@ -217,6 +246,8 @@ pub(super) struct Supervisor {
     /// The process group of its program, once that runs.
     pub(super) group: Option<Pid>,
     pub(super) checkpoint: Option<Arc<CheckpointDir>>,
+    /// Held for as long as it has a program.
+    shared_memory: Option<InUse>,
 }
 
 impl Supervisor {
@@ -235,7 +266,14 @@ impl Supervisor {
 
     /// The supervisor at the other end of a socket. Without a `process` it counts as one of an earlier agent.
     pub(super) fn at(socket: UnixStream) -> Self {
-        Self { process: None, socket, inbox: Inbox::default(), group: None, checkpoint: None }
+        Self {
+            process: None,
+            socket,
+            inbox: Inbox::default(),
+            group: None,
+            checkpoint: None,
+            shared_memory: None,
+        }
     }
 
     /// Its process id, if this agent started it.
@@ -360,7 +398,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_number_that_belongs_to_others_now_is_not_killed() {
-        let mut supervisor = Supervisors::new(None, 1).take().unwrap();
+        let mut supervisor = Supervisors::new(None, 1).take().await.unwrap();
         // It has the number that a program of the supervisor had before it ended.
         let mut other = tokio::process::Command::new("sleep")
             .arg("600")

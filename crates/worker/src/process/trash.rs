@@ -177,6 +177,12 @@ impl Heap {
     }
 }
 
+/// Removes the content of a directory on the caller's thread, as much as possible.
+pub(super) fn empty_now(directory: &Path) -> io::Result<()> {
+    // A program may have used small numbers as names.
+    Heap { path: directory.into(), next: Arc::new(AtomicU64::new(1 << 62)) }.remove_all()
+}
+
 /// Lets the owner do everything with a directory: a program may have taken that from itself.
 fn open_up(directory: &Path) -> io::Result<()> {
     fs::set_permissions(directory, Permissions::from_mode(0o700))
