@@ -105,6 +105,26 @@ pub struct DigestRange {
 }
 
 impl DigestRange {
+    /// It has no digest.
+    pub const EMPTY: Self = Self { after: Some(BlobId([0; 32])), through: Some(BlobId([0; 32])) };
+
+    /// Splits sorted digests into requests of at most so many. Their ranges together have all digests.
+    #[must_use]
+    pub fn split(sorted: &[BlobId], most: usize) -> Vec<(Self, &[BlobId])> {
+        let mut requests = Vec::new();
+        let mut after = None;
+        let mut rest = sorted;
+        while rest.len() > most {
+            let (first, later) = rest.split_at(most);
+            let through = first.last().copied();
+            requests.push((Self { after, through }, first));
+            after = through;
+            rest = later;
+        }
+        requests.push((Self { after, through: None }, rest));
+        requests
+    }
+
     /// Whether it has a digest.
     #[must_use]
     pub fn contains(&self, id: &BlobId) -> bool {
@@ -194,5 +214,21 @@ mod tests {
             Vec::from_iter(BlobId::all_in(&format!("[\"{A}\", \"blake3:é\", \"{B}\"]"))),
             [A, B]
         );
+    }
+
+    #[test]
+    fn each_digest_is_in_the_range_of_one_request_and_a_short_list_needs_no_range() {
+        let digest = |byte| BlobId([byte; 32]);
+        for count in 0..8 {
+            let here = Vec::from_iter((1..=count).map(|number| digest(number * 10)));
+            let requests = DigestRange::split(&here, 3);
+            assert_eq!(requests[0].0 == DigestRange::default(), count <= 3);
+            for id in (0..=255).map(digest) {
+                let covering =
+                    Vec::from_iter(requests.iter().filter(|(range, _)| range.contains(&id)));
+                assert_eq!(covering.len(), 1);
+                assert_eq!(covering[0].1.contains(&id), here.contains(&id));
+            }
+        }
     }
 }

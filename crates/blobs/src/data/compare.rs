@@ -14,9 +14,6 @@ use super::{Data, DataError};
 /// Time between two comparisons, and the pause after one that failed.
 pub(super) const COMPARE_PERIOD: Duration = Duration::from_secs(120);
 const RETRY_PAUSE: Duration = Duration::from_secs(2);
-/// A comparison of this range only asks for the catalog's version.
-const NO_DIGESTS: DigestRange =
-    DigestRange { after: Some(BlobId([0; 32])), through: Some(BlobId([0; 32])) };
 
 /// The outcome of a comparison, by which the next one may be skipped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -26,22 +23,6 @@ enum Agreement {
     Empty,
     /// This state of the disk had no difference from this version of the catalog.
     Equal(Stamp, u64),
-}
-
-/// Splits the blobs of a disk into requests. Their ranges together have all digests.
-fn in_ranges(here: &[BlobId], most: usize) -> Vec<(DigestRange, &[BlobId])> {
-    let mut requests = Vec::new();
-    let mut after = None;
-    let mut rest = here;
-    while rest.len() > most {
-        let (first, later) = rest.split_at(most);
-        let through = first.last().copied();
-        requests.push((DigestRange { after, through }, first));
-        after = through;
-        rest = later;
-    }
-    requests.push((DigestRange { after, through: None }, rest));
-    requests
 }
 
 impl Data {
@@ -73,10 +54,10 @@ impl Data {
             Ok(store.listing_stamp(now))
         });
         let stamp = stamp.await?;
-        // A leader of an earlier release refuses the question.
+        // This only asks for the catalog's version. A leader of an earlier release refuses the question.
         if let Agreement::Equal(known_stamp, known_version) = last
             && stamp == Some(known_stamp)
-            && let Ok(reply) = self.ask_to_compare(NO_DIGESTS, &[]).await
+            && let Ok(reply) = self.ask_to_compare(DigestRange::EMPTY, &[]).await
             && reply.catalog_version == Some(known_version)
         {
             return Ok(last);
@@ -91,7 +72,7 @@ impl Data {
         }
         let here = Vec::from_iter(here);
         let mut versions = BTreeSet::new();
-        for (range, blobs) in in_ranges(&here, limits::BLOBS_COMPARED_MAX) {
+        for (range, blobs) in DigestRange::split(&here, limits::BLOBS_COMPARED_MAX) {
             let reply = self.ask_to_compare(range, blobs).await?;
             let is_equal = reply.unknown.is_empty() && reply.to_report.is_empty();
             versions.insert(reply.catalog_version.filter(|_| is_equal));
@@ -138,25 +119,4 @@ impl Data {
 
 fn parse_ids(digests: &[String]) -> Vec<BlobId> {
     digests.iter().filter_map(|digest| digest.parse().ok()).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn each_digest_is_in_the_range_of_one_request_and_a_small_disk_needs_no_range() {
-        let digest = |byte| BlobId([byte; 32]);
-        for count in 0..8 {
-            let here = Vec::from_iter((1..=count).map(|number| digest(number * 10)));
-            let requests = in_ranges(&here, 3);
-            assert_eq!(requests[0].0 == DigestRange::default(), count <= 3);
-            for id in (0..=255).map(digest) {
-                let covering =
-                    Vec::from_iter(requests.iter().filter(|(range, _)| range.contains(&id)));
-                assert_eq!(covering.len(), 1);
-                assert_eq!(covering[0].1.contains(&id), here.contains(&id));
-            }
-        }
-    }
 }
