@@ -252,6 +252,7 @@ fn items_of(command: &Command) -> usize {
         | Command::ReduceCpus { .. }
         | Command::SubmitRunAfter { .. }
         | Command::ReplaceRun { .. }
+        | Command::ChangeNamespace { .. }
         | Command::StepJob { .. }
         | Command::OpenSession
         | Command::CloseSession { .. }

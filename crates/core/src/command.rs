@@ -24,6 +24,7 @@ use crate::event::Incident;
 use crate::health::Absence;
 use crate::id::{CallerName, LockName, NodeId, Owner, QueueName, RunId, SessionId, Token, WorkId};
 use crate::mode::ModeChange;
+use crate::namespace::NamespaceChange;
 use crate::notify::NotifyChange;
 use crate::optimization::OptimizationChange;
 use crate::provenance::ProvenanceChange;
@@ -502,6 +503,13 @@ pub enum Command {
         /// As in [`Self::SubmitRunAfter`].
         after: Vec<RunId>,
     },
+    /// Records the UID of a namespace, or decides about the data of a deleted one. Returns [`Reply::Done`].
+    ChangeNamespace {
+        /// The namespace, such as `namespace:lab` or the deleted `namespace:lab:5b1c09ae`.
+        scope: QueueName,
+        /// The change.
+        change: NamespaceChange,
+    },
 }
 
 /// The effect of a command on the work in the cluster. Full queues and full disks refuse some classes only.
@@ -617,6 +625,7 @@ impl Command {
             // People must hear of a full disk.
             | Self::Notify(_)
             | Self::ChangeAccess(_)
+            | Self::ChangeNamespace { .. }
             // A task ends only when its output is in the catalog.
             | Self::ChangeData(_)
             | Self::PackResults { .. }

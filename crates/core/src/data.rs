@@ -10,8 +10,9 @@ mod parts;
 mod retention;
 mod safety;
 mod stored;
+mod wanted;
 
-use alloc::collections::BTreeSet;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -29,7 +30,8 @@ pub use self::retention::UploadUsage;
 use self::safety::Safety;
 pub use self::safety::{Alarm, Risk, is_safe};
 pub use self::stored::StoreRecord;
-use crate::id::{NodeId, QueueName};
+pub use self::wanted::WantedList;
+use crate::id::{NodeId, Owner, QueueName};
 use crate::limits;
 use crate::time::Moment;
 
@@ -161,6 +163,15 @@ pub enum DataChange {
         /// Backups before this time have expired, and are forgotten.
         kept_from: Moment,
     },
+    /// The objects of a controller name blobs, or no longer do. Unknown blobs are left out.
+    Want {
+        /// The installation of the controller.
+        owner: Owner,
+        /// The blobs. Without any, its list is only renewed.
+        blobs: Vec<BlobId>,
+        /// Whether they are named.
+        is_wanted: bool,
+    },
 }
 
 /// All blobs of the cluster.
@@ -180,6 +191,8 @@ pub struct Catalog {
     pub(crate) grants: grants::BlobGrants,
     #[serde(skip)]
     pub(crate) own_backups: BTreeSet<Moment>,
+    #[serde(skip)]
+    pub(crate) wanted: BTreeMap<Owner, WantedList>,
     /// This and the next follow from the other fields.
     #[serde(skip)]
     holdings: Holdings,
@@ -226,6 +239,7 @@ impl Catalog {
     pub(crate) fn has_same_blobs(&self, other: &Self) -> bool {
         self.blobs == other.blobs
             && self.retention == other.retention
+            && self.wanted == other.wanted
             && self.pinned() == other.pinned()
             && self.lasting() == other.lasting()
     }
@@ -252,6 +266,7 @@ impl Catalog {
             | DataChange::Grant { blobs, .. }
             | DataChange::Retain { parts: blobs, .. }
             | DataChange::Renew { blobs }
+            | DataChange::Want { blobs, .. }
             | DataChange::SetStored { blobs, .. }
             | DataChange::Forget { blobs, .. } => blobs.len(),
             DataChange::SetLasting { nodes } => nodes.len(),
@@ -300,6 +315,9 @@ impl Catalog {
             DataChange::AnnounceBackup { created, kept_from } => {
                 self.announce_backup(*created, *kept_from)
             }
+            DataChange::Want { owner, blobs, is_wanted } => {
+                self.want(owner, blobs, *is_wanted, now)
+            }
             DataChange::SetStore { location } => self.set_store(location.as_ref()),
             DataChange::SetStored { blobs, is_stored } => self.set_stored(blobs, *is_stored),
         }
@@ -309,8 +327,6 @@ impl Catalog {
 
 #[cfg(test)]
 mod tests {
-    use alloc::collections::BTreeMap;
-
     use super::*;
 
     const A: BlobId = BlobId([0x1f; 32]);

@@ -31,6 +31,7 @@ pub mod health;
 pub mod limit_usage;
 pub mod machine;
 pub mod mode;
+pub mod namespace;
 pub mod notify;
 pub mod optimization;
 pub mod plan;

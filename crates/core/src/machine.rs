@@ -221,6 +221,7 @@ impl Machine {
             C::ChangeMembers { retired, automatic } => self.change_members(*retired, *automatic),
             C::ChangeMode(change) => Ok(self.change_mode(*change)),
             C::ChangeAccess(change) => self.change_access(change),
+            C::ChangeNamespace { scope, change } => self.change_namespace(scope, change),
             C::ChangeData(change) => self.change_data(change),
             C::ChangeTraining { training, change } => self.change_training(training, change),
             C::ChangeOptimization { id, change } => self.change_optimization(id, change),

@@ -70,6 +70,10 @@ pub const NODES_MAX: usize = 10_000;
 pub const NAMESPACE_RUNNERS_MAX: usize = 512;
 /// Sessions of those runners. The session of a runner that has gone stays for some minutes.
 pub const NAMESPACE_SESSIONS_MAX: usize = 4 * NAMESPACE_RUNNERS_MAX;
+/// Namespaces whose UID is recorded. Kubernetes itself is tested with as many.
+pub const NAMESPACES_MAX: usize = 10_000;
+/// Service accounts of one namespace whose tokens work while the controller is away. A namespace has a few, or one for each pool.
+pub const NAMESPACE_ACCOUNTS_MAX: usize = 256;
 /// GPU devices of one node: a claim looks at each of them.
 pub const NODE_GPUS_MAX: u16 = 64;
 /// Items of one array.

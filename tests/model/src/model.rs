@@ -16,6 +16,7 @@ mod jobs;
 mod lapses;
 mod locks;
 mod loops;
+mod namespaces;
 mod notify;
 mod pairs;
 mod provenance;
@@ -215,6 +216,7 @@ pub(super) struct Model {
     pub(super) histories: Vec<checkpoints::History>,
     pub(super) cluster: cluster::Cluster,
     pub(super) access: access::Access,
+    pub(super) namespaces: namespaces::Namespaces,
     pub(super) deliveries: Deliveries,
     pub(super) loops: Vec<loops::Loop>,
     /// The rare rules that have applied, so that tests can demand them.
@@ -345,6 +347,7 @@ impl Model {
             C::Keep { work_id, artifact } => self.keep(work_id.0, *artifact),
             C::Provenance(change) => self.change_provenance(change),
             C::ChangeData(change) => self.change_data(change),
+            C::ChangeNamespace { scope, change } => self.change_namespace(scope, change),
             C::ChangeAccess(change) => self.change_access(change),
             C::ChangeTraining { training, change } => self.change_training(training, change),
             C::ChangeOptimization { id, change } => self.change_optimization(id, change),

@@ -95,7 +95,7 @@ fn is_readable(app: &AppState, training: &Training, blob: BlobId) -> bool {
     let found = app.requests.view_own(|machine| {
         let catalog = machine.catalog();
         catalog.is_available(blob)
-            && !catalog.withholds(training.spec.pools().next(), &blob)
+            && !machine.withholds_from(&training.id, &blob)
             && catalog.blobs().get(&blob).is_some_and(|it| it.bytes <= CURVES_BYTES_MAX as u64)
     });
     found.unwrap_or(false)

@@ -74,6 +74,7 @@ pub(super) fn tell() -> Story {
     story.damage();
     story.near_limits();
     story.released_games();
+    story.namespaces();
     story
 }
 

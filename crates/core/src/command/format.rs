@@ -16,6 +16,7 @@ use crate::command::{Claim, Command, WorkResult};
 use crate::data::DataChange;
 use crate::event::{Duty, Incident};
 use crate::mode::ModeChange;
+use crate::namespace::NamespaceChange;
 use crate::notify::{DeliveryStep, NotifyChange};
 use crate::optimization::{OptimizationChange, OptimizationStep};
 use crate::provenance::{AttemptReport, ProvenanceChange};
@@ -77,6 +78,13 @@ impl Command {
                 spec.format().max(FORMAT_WITH_TASKS)
             }
             Self::ReplaceRun { run: _, queue: _, spec, after: _ } => spec.format().max(FORMAT_12),
+            Self::ChangeNamespace {
+                scope: _,
+                change:
+                    NamespaceChange::Observe { known_uid: _, found: _ }
+                    | NamespaceChange::HandOver
+                    | NamespaceChange::Purge,
+            } => FORMAT_12,
             Self::ChangeRun { run: _, version: _, change } => of_run_change(change),
             Self::SetQueue { queue: _, settings } => of_queue(settings),
             Self::SetCapacity { node: _, capacity, by: _ } => {
@@ -300,7 +308,8 @@ fn of_data(change: &DataChange) -> u16 {
         | DataChange::Pin { blobs: _ }
         | DataChange::Unpin
         | DataChange::SetAlarm(_) => FORMAT_11,
-        DataChange::AnnounceBackup { created: _, kept_from: _ } => FORMAT_12,
+        DataChange::AnnounceBackup { created: _, kept_from: _ }
+        | DataChange::Want { owner: _, blobs: _, is_wanted: _ } => FORMAT_12,
     }
 }
 

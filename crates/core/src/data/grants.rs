@@ -34,6 +34,25 @@ impl Catalog {
         scope.is_some_and(|scope| !self.belongs_to(&scope, id))
     }
 
+    /// The queues and namespaces that have uploads or grants.
+    pub(crate) fn scopes(&self) -> impl Iterator<Item = &QueueName> {
+        self.retention.uploads.keys().chain(self.grants.iter().flat_map(BTreeMap::keys))
+    }
+
+    /// Gives the uploads and grants of a scope to another one, even beyond its quota, or drops them. A name that a blob has there
+    /// stays.
+    pub(crate) fn move_scope(&mut self, from: &QueueName, to: Option<&QueueName>) {
+        let uploads = self.retention.uploads.remove(from).unwrap_or_default();
+        let granted = self.grants.as_mut().and_then(|all| all.remove(from)).unwrap_or_default();
+        let Some(to) = to else { return };
+        for (id, name) in uploads.iter() {
+            if self.name(id, Some(to)).is_none() {
+                self.retention.uploads.entry(to.clone()).or_default().insert(*id, name.clone());
+            }
+        }
+        self.grant(to, granted.iter().copied());
+    }
+
     pub(crate) fn grant(&mut self, scope: &QueueName, blobs: impl IntoIterator<Item = BlobId>) {
         let Some(grants) = &mut self.grants else { return };
         for id in blobs.into_iter().filter(|id| self.blobs.contains_key(id)) {

@@ -19,7 +19,7 @@ pub(crate) struct Retention {
     /// It has no cycle, and all of its blobs are in the catalog.
     pub(super) parts: BlobMap<PartList>,
     /// Each queue has its own names, so that it cannot release a blob that others keep.
-    uploads: BTreeMap<QueueName, BlobMap<Option<String>>>,
+    pub(super) uploads: BTreeMap<QueueName, BlobMap<Option<String>>>,
     /// In bytes, for the queues that do not have the default.
     quotas: BTreeMap<QueueName, u64>,
     pub(super) store: StoreRecord,
@@ -54,11 +54,13 @@ impl Catalog {
         }
     }
 
-    /// The blobs that have any name.
+    /// The blobs that have any name, or that an object of Kubernetes names.
     pub(crate) fn named(&self) -> impl Iterator<Item = BlobId> {
         let of_cluster = self.blobs.iter().map(|(id, blob)| (id, &blob.name));
         let of_queues = self.retention.uploads.values().flat_map(BlobMap::iter);
-        of_cluster.chain(of_queues).filter(|(_, name)| name.is_some()).map(|(id, _)| *id)
+        let named =
+            of_cluster.chain(of_queues).filter(|(_, name)| name.is_some()).map(|(id, _)| id);
+        named.chain(self.wanted.values().flat_map(|list| list.blobs.iter())).copied()
     }
 
     /// How much of its quota a queue uses.
@@ -74,10 +76,11 @@ impl Catalog {
         }
     }
 
-    /// Whether a blob has no name or pin, and was last used before this time.
+    /// Whether a blob has no name, object or pin, and was last used before this time.
     pub(crate) fn is_spare(&self, id: &BlobId, unused_since: Moment) -> bool {
         self.blobs.get(id).is_some_and(|blob| blob.used < unused_since)
             && self.name(id, None).is_none()
+            && !self.is_wanted(id)
             && !self.pinned().contains(id)
     }
 

@@ -203,27 +203,27 @@ impl Frozen {
         let mut outputs = Vec::new();
         for run in facts.runs.values() {
             if run.queue == *queue {
-                outputs.extend(self.readable_products(&run.id, run.spec.pool()));
+                outputs.extend(self.readable_products(&run.id));
                 // The leader has packed these.
                 outputs.extend(run.ledger.games.blobs());
             }
         }
         for training in facts.trainings.values() {
             if training.queue == *queue {
-                outputs.extend(self.readable_products(&training.id, training.spec.pools().next()));
+                outputs.extend(self.readable_products(&training.id));
             }
         }
         for optimization in facts.optimizations.values() {
             if optimization.queue == *queue {
-                outputs.extend(self.readable_products(&optimization.id, optimization.spec.pool()));
+                outputs.extend(self.readable_products(&optimization.id));
             }
         }
         self.catalog().with_parts(outputs)
     }
 
-    /// [`Self::products_of`], without the blobs that are withheld from the namespace of `pool`.
-    fn readable_products(&self, id: &RunId, pool: Option<&str>) -> Vec<BlobId> {
-        self.products_of(id).filter(|blob| !self.catalog().withholds(pool, blob)).collect()
+    /// [`Self::products_of`], without the blobs that are withheld from its namespace.
+    fn readable_products(&self, id: &RunId) -> Vec<BlobId> {
+        self.products_of(id).filter(|blob| !self.facts.withholds_from(id, blob)).collect()
     }
 
     /// The blobs that a run or an Optimization has written, or those of a Training.

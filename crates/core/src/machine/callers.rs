@@ -52,19 +52,21 @@ impl Machine {
         self.facts.authors.runs.get(run)
     }
 
-    /// Whether an item is known, and in this queue or namespace.
+    /// Whether an item is known, and in this queue or namespace. A namespace has only the items of runs that are kept.
     #[must_use]
     pub fn has_item_in(&self, queue: &QueueName, id: WorkId) -> bool {
         self.find(id).is_some_and(|item| {
             item.request.queue == *queue
-                || pool::is_in(queue, pool::among(&item.request.needs.capabilities))
+                || item.origin().is_some_and(|origin| self.has_run_in(queue, &origin.run))
         })
     }
 
     /// Whether a run is known, and in this queue or namespace.
     #[must_use]
     pub fn has_run_in(&self, queue: &QueueName, id: &RunId) -> bool {
-        self.queue_and_pool(id).is_some_and(|(own, pool)| own == queue || pool::is_in(queue, pool))
+        self.queue_and_pool(id).is_some_and(|(own, pool)| {
+            own == queue || pool.is_some() && self.scope_of(id).as_ref() == Some(queue)
+        })
     }
 
     /// Checks the limits of a caller that its route does not show: its sessions, its queue, and its node. The leader calls

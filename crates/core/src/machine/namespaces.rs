@@ -1,4 +1,6 @@
-//! The runs and blobs of a namespace. A run belongs to the namespace of its pool.
+//! The runs and blobs of a namespace. A run belongs to the namespace of its pool, until that is deleted.
+
+mod succession;
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -7,6 +9,8 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use super::Machine;
+use super::callers::is_kept_for;
+use super::state::facts::Facts;
 use super::state::history::TaskKey;
 use crate::command::Command;
 use crate::data::{BlobId, DataChange};
@@ -16,20 +20,55 @@ use crate::queue::artifact::Artifact;
 use crate::queue::pool;
 use crate::run::stored::StoredResult;
 
+impl Facts {
+    fn queue_and_pool(&self, id: &RunId) -> Option<(&QueueName, Option<&str>)> {
+        let run = self.runs.get(id).map(|run| (&run.queue, run.spec.pool()));
+        let training = || {
+            self.trainings.get(id).map(|training| (&training.queue, training.spec.pools().next()))
+        };
+        let optimization =
+            || self.optimizations.get(id).map(|search| (&search.queue, search.spec.pool()));
+        run.or_else(training).or_else(optimization)
+    }
+
+    fn scope_of(&self, id: &RunId) -> Option<QueueName> {
+        let pool = self.queue_and_pool(id)?.1?;
+        let deleted = &self.namespaces.deleted_runs;
+        // The runs of a loop have ids such as `hex.g7.train`, and follow that loop.
+        let of_parent = || {
+            let mut ends = id.as_str().match_indices(".g").map(|(at, _)| at);
+            ends.find_map(|at| {
+                let parent: RunId = id.as_str()[..at].parse().ok()?;
+                let is_loop = self.trainings.contains_key(&parent)
+                    || self.optimizations.contains_key(&parent);
+                deleted.get(&parent).filter(|_| is_loop && is_kept_for(&parent, id))
+            })
+        };
+        deleted.get(id).or_else(of_parent).cloned().or_else(|| pool::scope(pool))
+    }
+
+    /// Whether isolation keeps a blob from the namespace of a run.
+    pub(super) fn withholds_from(&self, id: &RunId, blob: &BlobId) -> bool {
+        self.catalog.isolates()
+            && self.scope_of(id).is_some_and(|scope| !self.catalog.belongs_to(&scope, blob))
+    }
+}
+
 impl Machine {
     /// The queue and the pool of a run, a Training or an Optimization.
     #[must_use]
     pub fn queue_and_pool(&self, id: &RunId) -> Option<(&QueueName, Option<&str>)> {
-        let run = self.run(id).map(|it| (&it.queue, it.spec.pool()));
-        let training =
-            || self.facts.trainings.get(id).map(|it| (&it.queue, it.spec.pools().next()));
-        let optimization =
-            || self.facts.optimizations.get(id).map(|it| (&it.queue, it.spec.pool()));
-        run.or_else(training).or_else(optimization)
+        self.facts.queue_and_pool(id)
     }
 
     pub(super) fn scope_of(&self, id: &RunId) -> Option<QueueName> {
-        pool::scope(self.queue_and_pool(id)?.1?)
+        self.facts.scope_of(id)
+    }
+
+    /// Whether isolation keeps a blob from the namespace of a run.
+    #[must_use]
+    pub fn withholds_from(&self, id: &RunId, blob: &BlobId) -> bool {
+        self.facts.withholds_from(id, blob)
     }
 
     /// Lets the namespace of a run read a blob that the cluster has chosen for it.
@@ -185,6 +224,7 @@ fn blobs_from_runner(command: &Command) -> Vec<BlobId> {
         | Command::RetryFrom { .. }
         | Command::RetryWith { .. }
         | Command::ReduceCpus { .. }
+        | Command::ChangeNamespace { .. }
         | Command::ReplaceRun { .. } => Vec::new(),
     }
 }
@@ -209,6 +249,7 @@ fn data_from_runner(change: &DataChange) -> Vec<BlobId> {
         | DataChange::Pin { .. }
         | DataChange::Unpin
         | DataChange::AnnounceBackup { .. }
+        | DataChange::Want { .. }
         | DataChange::SetAlarm(_)
         | DataChange::Isolate(_)
         | DataChange::Grant { .. } => Vec::new(),

@@ -77,7 +77,13 @@ pub fn namespace_of(node: &str) -> Option<&str> {
 /// It takes a namespace, or one of its pools.
 #[must_use]
 pub fn scope(pool: &str) -> Option<QueueName> {
-    format!("{SCOPE}{}", pool.split(':').next()?).parse().ok()
+    scope_by_id(pool.split(':').next()?)
+}
+
+/// The same for a namespace, or for a deleted one such as `lab:5b1c09ae`.
+#[must_use]
+pub fn scope_by_id(id: &str) -> Option<QueueName> {
+    format!("{SCOPE}{id}").parse().ok()
 }
 
 /// The namespace that a [`scope`] stands for; `None` for a queue.

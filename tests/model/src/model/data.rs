@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ringrift_core::data::{Alarm, BlobId, DataChange};
 use ringrift_core::event::Event;
-use ringrift_core::id::{NodeId, QueueName};
+use ringrift_core::id::{NodeId, Owner, QueueName};
 use ringrift_core::time::Moment;
 
 use super::{Answer, INVALID, Model};
@@ -26,6 +26,8 @@ pub(crate) struct BlobRow {
     pub(crate) uploads: BTreeMap<QueueName, Option<String>>,
     pub(crate) stored: bool,
     pub(crate) pinned: bool,
+    /// The controllers whose objects name it.
+    pub(crate) wanted_by: BTreeSet<Owner>,
     /// It stays set when that holder returns, since the machine does not know which one it was.
     pub(super) holder_given_up: bool,
 }
@@ -36,7 +38,9 @@ impl BlobRow {
     }
 
     fn is_named(&self) -> bool {
-        self.record.name.is_some() || self.uploads.values().any(Option::is_some)
+        self.record.name.is_some()
+            || self.uploads.values().any(Option::is_some)
+            || !self.wanted_by.is_empty()
     }
 
     fn is_in_use(&self, since: u64) -> bool {
@@ -52,7 +56,7 @@ pub(crate) struct Data {
     pub(crate) lasting: BTreeSet<NodeId>,
     pub(crate) alarm: Alarm,
     pub(crate) own_backups: Vec<Moment>,
-    /// `None` without isolation. The runs of this model have no pools, so its beginning grants nothing.
+    /// `None` without isolation. It begins before any run has a pool, and so grants nothing.
     pub(crate) grants: Option<Vec<(QueueName, BlobId)>>,
 }
 
@@ -120,6 +124,7 @@ impl Data {
                 uploads: BTreeMap::new(),
                 stored: false,
                 pinned: false,
+                wanted_by: BTreeSet::new(),
                 holder_given_up: false,
             });
         }
@@ -194,6 +199,14 @@ impl Data {
                 self.own_backups.push(*created);
                 self.own_backups.sort();
             }
+            // No history lasts the month after which a list ends.
+            D::Want { owner, blobs, is_wanted } => self.each(blobs, |row| {
+                if *is_wanted {
+                    row.wanted_by.insert(owner.clone());
+                } else if row.wanted_by.remove(owner) {
+                    row.record.used = Moment(now);
+                }
+            }),
             D::SetAlarm(alarm) => self.alarm = *alarm,
             D::Isolate(false) => self.grants = None,
             D::Isolate(true) => self.grants = self.grants.take().or(Some(Vec::new())),

@@ -78,7 +78,7 @@ impl Model {
         unfinished.filter(|at| self.rows[*at].origin().is_some_and(is_it)).collect()
     }
 
-    fn drop_run(&mut self, id: &RunId) {
+    pub(super) fn drop_run(&mut self, id: &RunId) {
         self.runs.retain(|row| row.id != *id);
         self.histories.retain(|it| it.key.0.as_ref() != Some(id));
         let own = self.rows.iter_mut().filter(|row| row.origin().is_some_and(|it| it.run == *id));

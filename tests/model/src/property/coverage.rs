@@ -46,14 +46,14 @@ variants! { COMMANDS, command_name, Command:
     SubmitRun SubmitOwnedRun SubmitRunAfter AdvanceRun CancelRun ChangeRun ForgetRun ExtendRun
     RetryRun RetryLost RetryFrom StepJob CancelTask Decline FailDeclinedRun ReduceCpus CopyPair Keep
     PackResults PackGames ChangeData ChangeAccess ChangeRatings ChangeTraining ChangeOptimization
-    InitCluster By Notify RetryWith Provenance ReplaceRun;
+    InitCluster By Notify RetryWith Provenance ReplaceRun ChangeNamespace;
     ExpireNode OpenSession CloseSession Tick ChangeMembers RaiseFormat DisownRun RecordIncident
     ChangeMode SetHealth LockLeave
 }
 variants! { DATA, data_name, DataChange:
     Name Retain Charge NameInQueue;
     Hold Lose Forget Renew SetQuota SetStore SetStored GiveUp SetLasting Pin Unpin SetAlarm Isolate Grant
-    AnnounceBackup
+    AnnounceBackup Want
 }
 variants! { ACCESS, access_name, AccessChange:
     CreateToken RevokeToken Admit Renew Revoke; RotateGossipKey TrustPods
@@ -83,6 +83,9 @@ const RARE: &[&str] = &[
     "a reopened gauntlet",
     "a run that fails with another",
     "the idle GPU of a trainer",
+    "a namespace with runs that is set aside",
+    "a hand-over of runs",
+    "a purge of runs",
     "pair_differs",
     "data_safe",
     "optimization_ended",
@@ -172,10 +175,11 @@ fn every_command_does_what_the_model_says() {
         2 => with(&[(Pairs, 9), (Holder, 3), (Checkpoint, 1), (Copies, 1)], 600_000),
         2 => with(&[(Provenance, 9), (Job, 5), (Retry, 4), (Run, 4), (Copies, 2), (Catalog, 1)], 600_000),
         1 => drawn(&[(Catalog, 4), (Copies, 1)], 600_000),
+        1 => drawn(&[(Namespace, 1)], 600_000),
         1 => drawn(&[(Access, 4), (Notify, 3), (Ratings, 1)], 86_400_000),
         1 => drawn(&[(Training, 3), (Optimization, 2), (Cluster, 2), (Run, 1)], 600_000),
     ];
-    let played = runner(11, 1_200).run(&histories, |it| play_drawn(&it, false).map(count));
+    let played = runner(11, 1_600).run(&histories, |it| play_drawn(&it, false).map(count));
     if let Err(TestError::Fail(_, smallest)) = &played {
         // Seeds tell a reader nothing.
         play_drawn(smallest, true).expect("the machine and the model agree");

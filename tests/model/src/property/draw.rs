@@ -3,6 +3,7 @@
 //! All commands of an entry are drawn before it is applied, so some are stale. Items need no resources.
 
 mod cluster;
+mod namespaces;
 
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -28,6 +29,14 @@ use super::Pairing;
 use super::history::{Op, PlannedPart, Topic, node_id, run_id};
 use crate::model::{Standing, split_mix};
 
+/// Two namespaces, and the deleted ones that there can be of the first.
+pub(super) const SCOPES: [&str; 5] = [
+    "namespace:lab",
+    "namespace:other",
+    "namespace:lab:u1",
+    "namespace:lab:u2",
+    "namespace:lab:unknown",
+];
 pub(super) const BLOBS: u8 = 8;
 /// The runs with lower numbers are Jobs.
 const GAUNTLET: usize = 2;
@@ -60,6 +69,7 @@ impl Pairing {
             Topic::Access => Command::ChangeAccess(dice.access()),
             Topic::Notify => Command::Notify(dice.notify()),
             Topic::Ratings => dice.ratings(),
+            Topic::Namespace => dice.namespace(),
             Topic::Training => dice.training(),
             Topic::Optimization => dice.optimization(),
         };
@@ -218,7 +228,7 @@ impl Dice<'_> {
         let queue = self.queue();
         let name = self.maybe("book".into());
         let data = &self.state.model.data;
-        match self.below(22) {
+        match self.below(24) {
             0 => DataChange::Name { blob, name },
             1 => {
                 let used = data.blobs.iter().map(|row| row.record.used);
@@ -239,6 +249,11 @@ impl Dice<'_> {
             15 => DataChange::Unpin,
             16 => DataChange::Isolate(!self.one_in(4)),
             17..19 => DataChange::Grant { scope: queue, blobs },
+            22.. => DataChange::Want {
+                owner: self.name(&["west", "east"]),
+                blobs,
+                is_wanted: self.one_in(2),
+            },
             19 => {
                 let created = Moment(self.of(&[1, 2, 3, 4]));
                 DataChange::AnnounceBackup { created, kept_from: Moment(self.of(&[0, 0, 2, 5])) }

@@ -149,6 +149,7 @@ pub(super) enum Topic {
     Access,
     Notify,
     Ratings,
+    Namespace,
     Training,
     Optimization,
 }

@@ -5,16 +5,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use ringrift_core::data::{Blob, BlobSet, DataChange};
 use ringrift_core::id::WorkId;
 use ringrift_core::machine::{Machine, TaskState};
+use ringrift_core::namespace::TokenOrigin;
 use ringrift_core::ratings::Counted;
 use ringrift_core::run::games::KeptReport;
 use ringrift_core::time::Moment;
 use ringrift_core::training::TrainingState;
 
+use super::draw::SCOPES;
 use super::history::{queue_name, run_id};
 use crate::model::Model;
 
 pub(super) fn compare(machine: &Machine, model: &Model) {
-    for part in [catalog, items, runs, provenance, cluster, ratings, loops] {
+    for part in [catalog, items, runs, provenance, cluster, ratings, loops, namespaces] {
         part(machine, model);
     }
 }
@@ -62,6 +64,40 @@ fn catalog(machine: &Machine, model: &Model) {
             other => panic!("no clean-up: {other:?}"),
         });
     assert_eq!(BTreeSet::from_iter(spare), model.spare_blobs(later));
+}
+
+fn namespaces(machine: &Machine, model: &Model) {
+    let own = &model.namespaces;
+    for scope in SCOPES.map(|scope| scope.parse().expect("a name")) {
+        let current = own.current.iter().find(|(known, _)| *known == scope);
+        assert_eq!(machine.namespaces().uid(&scope), current.map(|(_, found)| found.uid.as_str()));
+        for (account, issued) in [("a", 0), ("a", 9), ("b", 1), ("b", 9)] {
+            let origin = match current {
+                Some((_, found)) if issued < found.created => TokenOrigin::Deleted,
+                Some((_, found)) if found.accounts.iter().all(|uid| uid != account) => {
+                    TokenOrigin::Unconfirmed
+                }
+                _ => TokenOrigin::Current,
+            };
+            assert_eq!(machine.namespaces().origin_of(&scope, account, issued), origin);
+        }
+        for run in &model.runs {
+            assert_eq!(
+                machine.has_run_in(&scope, &run.id),
+                model.scope_of(run).as_ref() == Some(&scope)
+            );
+        }
+        for row in &model.data.blobs {
+            let is_granted =
+                model.data.grants.iter().flatten().any(|grant| *grant == (scope.clone(), row.id));
+            assert_eq!(
+                machine.catalog().belongs_to(&scope, &row.id),
+                is_granted || row.uploads.contains_key(&scope)
+            );
+        }
+        let is_listed = machine.remains().iter().any(|remains| remains.scope == scope);
+        assert_eq!(is_listed, model.has_remains(&scope));
+    }
 }
 
 fn items(machine: &Machine, model: &Model) {

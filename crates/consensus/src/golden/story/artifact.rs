@@ -3,8 +3,13 @@
 use ringrift_core::command::Command;
 use ringrift_core::data::{Alarm, BlobId, DataChange};
 use ringrift_core::event::{DamagePlace, Incident};
+use ringrift_core::fixtures::job;
+use ringrift_core::id::QueueName;
 use ringrift_core::limit_usage::LimitUsage;
+use ringrift_core::namespace::{NamespaceChange, Sighting};
 use ringrift_core::queue::artifact::{Artifact, Checkpoint, LogCopy};
+use ringrift_core::queue::pool;
+use ringrift_core::run::RunSpec;
 use ringrift_core::time::{Moment, Span};
 
 use super::{Story, claimer, item, name};
@@ -60,6 +65,46 @@ impl Story {
         let change =
             DataChange::AnnounceBackup { created: Moment(1_700_000_000_000), kept_from: Moment(7) };
         self.act(Command::ChangeData(change));
+    }
+
+    pub(super) fn namespaces(&mut self) {
+        let blob = BlobId([0xc8; 32]);
+        self.act(Command::ChangeData(DataChange::Hold {
+            node: name("node-a"),
+            blobs: vec![(blob, 5)],
+        }));
+        self.act(Command::ChangeData(DataChange::Want {
+            owner: "lease".parse().unwrap(),
+            blobs: vec![blob],
+            is_wanted: true,
+        }));
+        let mut known_uid = None;
+        for uid in ["u1", "u2", "u3", "u4"] {
+            let found =
+                Sighting { uid: uid.to_owned(), created: 7, accounts: vec!["account".to_owned()] };
+            let change = NamespaceChange::Observe {
+                known_uid: known_uid.replace(uid.to_owned()),
+                found: Some(found),
+            };
+            self.act(Command::ChangeNamespace { scope: "namespace:old".parse().unwrap(), change });
+            self.act(Command::ChangeData(DataChange::Charge {
+                queue: "namespace:old".parse().unwrap(),
+                blob,
+            }));
+            let RunSpec::Job(mut job) = job() else { panic!("a Job") };
+            job.needs.capabilities.insert(pool::capability("old:gpu"));
+            self.act(Command::SubmitRun {
+                run: uid.parse().unwrap(),
+                queue: QueueName::default(),
+                spec: RunSpec::Job(job),
+            });
+        }
+        for (scope, change) in [
+            ("namespace:old:u1", NamespaceChange::HandOver),
+            ("namespace:old:u2", NamespaceChange::Purge),
+        ] {
+            self.act(Command::ChangeNamespace { scope: scope.parse().unwrap(), change });
+        }
     }
 
     pub(super) fn near_limits(&mut self) {

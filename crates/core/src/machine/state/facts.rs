@@ -21,6 +21,7 @@ use crate::machine::members::Members;
 use crate::machine::state::history::History;
 use crate::machine::state::provenance::ProvenanceState;
 use crate::mode::ModeState;
+use crate::namespace::Namespaces;
 use crate::notify::Deliveries;
 use crate::optimization::Optimization;
 use crate::queue::drain::Drain;
@@ -149,6 +150,9 @@ pub(in crate::machine) struct Facts {
     /// The gauntlets and tournaments that no node could go on with, and the pairs that were cancelled then.
     #[serde(skip)]
     pub(in crate::machine) stopped_tests: BTreeMap<RunId, Vec<Origin>>,
+    /// The UIDs of namespaces, and the runs of deleted ones. Format 12 added them.
+    #[serde(skip)]
+    pub(in crate::machine) namespaces: Arc<Namespaces>,
     /// Runs that are no longer kept, or that were disowned before they were submitted, in the order in
     /// which this happened.
     pub(in crate::machine) past_runs: CowMap<u64, RunId>,

@@ -47,6 +47,17 @@ impl ProvenanceState {
         uploads.push_back(new);
     }
 
+    /// Gives the records of a scope's uploads to another one, or drops them.
+    pub(in crate::machine) fn move_scope(&mut self, from: &QueueName, to: Option<&QueueName>) {
+        Arc::make_mut(&mut self.uploads).retain_mut(|(_, scope, _)| {
+            if scope.as_ref() != Some(from) {
+                return true;
+            }
+            *scope = to.cloned();
+            to.is_some()
+        });
+    }
+
     pub(in crate::machine) fn source(
         &self,
         snapshot: BlobId,

@@ -115,7 +115,11 @@ pub(in crate::machine) fn write<S: Serializer>(
         ))?;
     }
     if facts.format >= FORMAT_12 {
-        parts.serialize_element(&facts.catalog.own_backups)?;
+        parts.serialize_element(&(
+            &facts.catalog.own_backups,
+            &facts.catalog.wanted,
+            &facts.namespaces,
+        ))?;
     }
     parts.end()
 }
@@ -207,7 +211,8 @@ impl<'de> Visitor<'de> for Parts {
             attach(&mut facts, checks, |ledger| &mut ledger.checks);
         }
         if facts.format >= FORMAT_12 {
-            Arc::make_mut(&mut facts.catalog).own_backups =
+            let catalog = Arc::make_mut(&mut facts.catalog);
+            (catalog.own_backups, catalog.wanted, facts.namespaces) =
                 parts.next_element()?.ok_or_else(|| missing(16))?;
         }
         Arc::make_mut(&mut facts.catalog).rebuild_index();

@@ -45,3 +45,31 @@ fn a_run_keeps_the_parts_of_its_input_but_does_not_show_them_to_its_queue() {
     );
     assert!(facts.outputs_of(&QueueName::default()).is_empty());
 }
+
+#[test]
+fn a_blob_that_an_object_names_stays_until_its_controller_releases_it_or_is_long_gone() {
+    let month = 30 * 24 * 3_600_000;
+    let want = |owner: &str, blobs, is_wanted| {
+        Command::ChangeData(DataChange::Want { owner: owner.parse().unwrap(), blobs, is_wanted })
+    };
+    for (later, news, is_spare) in [
+        (month, want("west", vec![], true), false),
+        (month, want("west", vec![ROOT], false), false),
+        (month - 1, want("east", vec![ROOT], false), false),
+        (month, want("east", vec![], true), true),
+    ] {
+        let mut bench = Bench::default();
+        bench.apply(Command::RaiseFormat { format: FORMAT }).unwrap();
+        bench
+            .apply(Command::ChangeData(DataChange::Hold {
+                node: "a".parse().unwrap(),
+                blobs: vec![(ROOT, 1)],
+            }))
+            .unwrap();
+        bench.apply(want("west", vec![ROOT], true)).unwrap();
+        bench.now += later;
+        bench.apply(news.clone()).unwrap();
+        let changes = bench.machine.freeze().clean_up(bench.machine.now()).changes;
+        assert_eq!(!changes.is_empty(), is_spare, "{news:?}");
+    }
+}

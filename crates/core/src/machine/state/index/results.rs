@@ -117,6 +117,11 @@ impl KeptResults {
         self.total
     }
 
+    /// The names of the namespaces that have runs.
+    pub(in crate::machine) fn namespaces(&self) -> impl Iterator<Item = &str> {
+        self.bytes.keys().map(|name| &**name).filter(|name| !name.is_empty())
+    }
+
     fn held(&self, namespace: &str) -> u64 {
         self.bytes.get(namespace).copied().unwrap_or(0)
     }
