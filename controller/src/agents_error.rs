@@ -14,6 +14,13 @@ pub(crate) fn reason(error: &ClientError) -> Reason {
     }
 }
 
+/// Whether the agents lack the route or the format of a request.
+pub(crate) fn are_older(error: &ClientError) -> bool {
+    error
+        .problem()
+        .is_some_and(|problem| [Code::NotFound, Code::Unsupported].contains(&problem.code))
+}
+
 const fn of_code(code: Code) -> Reason {
     match code {
         Code::Unauthorized | Code::Forbidden | Code::ForeignHost => Reason::AgentsUnauthorized,

@@ -15,6 +15,7 @@ mod events;
 mod http;
 mod leadership;
 mod metrics;
+mod namespaces;
 mod origin;
 mod pools;
 mod queues;

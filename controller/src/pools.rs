@@ -122,7 +122,7 @@ impl Keeper<'_> {
     async fn round(&mut self) {
         let mut pods = self.pods_by_pool();
         self.context.origins.send_replace(Some(origins(&pods)));
-        let (Pools { cluster_id, pools: mut loads, self_service }, outage) =
+        let (Pools { cluster_id, pools: mut loads, self_service, unconfirmed }, outage) =
             match self.context.agents.put("/pools", &self.obstacles).await {
                 Ok(pools) => (pools, None),
                 Err(error) if self.context.outage.is_brief(self.context.clock.monotonic()) => {
@@ -143,9 +143,11 @@ impl Keeper<'_> {
         // Without keys a runner ends after its start, and its pool shows that. Pools must still shrink.
         if (!pools.is_empty() || self_service || self.context.settings.self_service.is_some())
             && outage.is_none()
-            && let Err(error) = self.tell_keys(&cluster_id).await
         {
-            warn!(%error, "cannot give the agents the keys of service accounts from /openid/v1/jwks");
+            self.context.unconfirmed.send_replace(unconfirmed);
+            if let Err(error) = self.tell_keys(&cluster_id).await {
+                warn!(%error, "cannot give the agents the keys of service accounts from /openid/v1/jwks");
+            }
         }
         self.end_drains(&loads, &pods).await;
         let images = wanted_images(&loads, &pods);

@@ -23,7 +23,7 @@ use crate::http::{Probes, Pulse, serve};
 use crate::leadership::{Elector, Term};
 use crate::metrics::Metrics;
 use crate::reconcile::{Runs, cancel_orphans, look_after};
-use crate::{pools, queues, secret, server};
+use crate::{namespaces, pools, queues, secret, server};
 
 /// Timeout of a call to an agent. A commit takes milliseconds, and a new leader a second or two.
 const AGENT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -203,6 +203,7 @@ async fn run_with_token(settings: &Settings, identity: String) -> Result<End, Ru
         pool_has_work: Notify::new(),
         reports: watch::Sender::default(),
         origins: watch::Sender::default(),
+        unconfirmed: watch::Sender::default(),
         large_object: tokio::sync::Mutex::default(),
     };
     let outcome = tokio::select! {
@@ -283,6 +284,7 @@ async fn lead(context: Arc<Context>) -> &'static str {
         () = context.probe() => "the probe of the agents",
         () = cancel_orphans(&context) => "the search for orphans",
         () = pools::keep(&context) => "the watch of RunnerPools",
+        () = namespaces::keep(&context) => "the check of namespaces",
         () = queues::keep(&context) => "the watch of WorkQueues",
         () = look_after::<Gauntlet>(runs.clone()) => "the watch of Gauntlets",
         () = look_after::<Job>(runs.clone()) => "the watch of Jobs",

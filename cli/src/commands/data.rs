@@ -299,8 +299,17 @@ async fn list(client: &Client, all: bool, json: bool) -> Result<ExitCode, Failur
         return output::json(&page).map(|()| ExitCode::SUCCESS);
     }
     let mut table = output::table(&["digest", "name", "size", "holders"]);
-    for blob @ BlobStatus { digest, bytes: _, holders, stored, name, parts, copies: _, safe: _ } in
-        &page.blobs
+    for blob @ BlobStatus {
+        digest,
+        bytes: _,
+        holders,
+        stored,
+        name,
+        named_by_object: _,
+        parts,
+        copies: _,
+        safe: _,
+    } in &page.blobs
     {
         let holders =
             [holders.clone(), Vec::from_iter(stored.then(|| "(store)".to_owned()))].concat();

@@ -18,6 +18,7 @@ use super::claim::Ours;
 use super::dereference::dereference;
 use super::{Kind, StageError, digest, extension, freshness, revision, run_id};
 use crate::context::Context;
+use crate::namespaces::{self, ConfirmError};
 use crate::server::{ServerError, in_time, name_of, namespace_of};
 
 /// The agents do not have a run that the status says was submitted.
@@ -91,10 +92,13 @@ async fn submit<K: Kind>(
     cluster_id: &str,
     context: &Context,
 ) -> Result<(), StageError> {
+    let namespace = namespace_of(object.meta());
+    if submit.pool.is_some() || submit.train_pool.is_some() {
+        confirm_namespace(namespace, context).await?;
+    }
     for pool in pool.into_iter().chain(train_pool) {
         make_pool(pool, context).await?;
     }
-    let namespace = namespace_of(object.meta());
     for pool in object.control().runner_pool_name.iter().chain(object.pool_of_trainer()) {
         freshness::await_rollout(namespace, pool, cluster_id, context).await?;
     }
@@ -125,6 +129,22 @@ async fn submit<K: Kind>(
         context.pool_has_work.notify_one();
     }
     Ok(())
+}
+
+/// Otherwise the run could be taken for one of an earlier namespace of that name.
+async fn confirm_namespace(namespace: &str, context: &Context) -> Result<(), StageError> {
+    match namespaces::confirm(namespace, Vec::new(), context).await {
+        Ok(()) => Ok(()),
+        // A role from an earlier chart must not keep work from running. The agents then record no UID.
+        Err(ConfirmError::Server(error)) if error.refusal().is_some() => Ok(()),
+        Err(ConfirmError::Server(error)) => Err(error.into()),
+        Err(ConfirmError::Agents(ClientError::Refused(problem)))
+            if problem.code == Code::InvalidValue =>
+        {
+            Err(StageError::Waits(Reason::Submitting, problem.error))
+        }
+        Err(ConfirmError::Agents(error)) => Err(error.into()),
+    }
 }
 
 /// Whether an object has waited for a person or for another object, so that its age says nothing about the images it expects.

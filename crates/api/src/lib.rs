@@ -88,6 +88,7 @@ pub struct HttpPort {
     pages: pages::Recent,
     known_outputs: v1::uploads::KnownOutputs,
     limit_users: v1::limit_usage::LimitUsers,
+    unconfirmed: v1::namespaces::UnconfirmedAccounts,
     row_files: RowFiles,
     pub(crate) surveys: v1::reports::jobs::Surveys,
     /// Codes that have logged a browser in.
@@ -148,6 +149,7 @@ impl AppState {
             row_files: RowFiles::default(),
             known_outputs: v1::uploads::KnownOutputs::default(),
             limit_users: v1::limit_usage::LimitUsers::default(),
+            unconfirmed: v1::namespaces::UnconfirmedAccounts::default(),
             surveys: v1::reports::jobs::Surveys::default(),
             used_codes: login::UsedCodes::default(),
             openapi: OnceLock::new(),

@@ -21,9 +21,9 @@ use crate::middleware::{auth, forward};
 use crate::pages::{self, login};
 use crate::v1::{
     self, access, admin, artifacts, backup, claims, cluster, curves, data, elo, events, games,
-    gossip, health, isolation, limit_usage, locks, logs, members, metrics, modes, notify,
-    optimizations, pools, provenance, queue, queue_settings, raft, relay, reports, runs, sessions,
-    stream, swim, tasks, trainings, uploads, work,
+    gossip, health, isolation, limit_usage, locks, logs, members, metrics, modes, namespaces,
+    notify, optimizations, pools, provenance, queue, queue_settings, raft, relay, reports, runs,
+    sessions, stream, swim, tasks, trainings, uploads, wanted, work,
 };
 
 type Methods = UtoipaMethodRouter<AppState>;
@@ -290,6 +290,11 @@ fn tokens_and_identities(t: &RouteTable) -> OpenApiRouter<AppState> {
         .routes(t.replica(routes!(access::keys_in_force)))
         .routes(t.leader(routes!(pools::list, pools::report)))
         .routes(t.leader(routes!(pools::trust)))
+        .routes(t.leader(routes!(namespaces::list)))
+        .routes(t.leader(routes!(namespaces::get, namespaces::report, namespaces::purge)))
+        .routes(t.leader(routes!(namespaces::hand_over)))
+        .routes(t.leader(routes!(namespaces::ask)))
+        .routes(t.leader(routes!(wanted::replace)))
         .routes(t.leader(routes!(provenance::images)))
 }
 

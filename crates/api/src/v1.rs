@@ -21,6 +21,7 @@ pub mod logs;
 pub(crate) mod members;
 pub(crate) mod metrics;
 pub(crate) mod modes;
+pub(crate) mod namespaces;
 pub(crate) mod nodes;
 pub(crate) mod notify;
 pub(crate) mod optimizations;
@@ -41,6 +42,7 @@ mod tables;
 pub(crate) mod tasks;
 pub(crate) mod trainings;
 pub(crate) mod uploads;
+pub(crate) mod wanted;
 pub(crate) mod work;
 
 use axum::Json;

@@ -26,6 +26,10 @@ pub struct PodToken {
     pub pod: Option<String>,
     /// The name of the service account.
     pub account: Option<String>,
+    /// Its UID. An account of the same name in a later namespace has another one.
+    pub account_uid: String,
+    /// The Unix seconds of its issue.
+    pub issued: u64,
     /// The time from its issue to its end.
     pub life: Duration,
     /// The only audience of the token.
@@ -83,6 +87,8 @@ struct PodPlace {
 #[derive(Deserialize)]
 struct Named {
     name: String,
+    #[serde(default)]
+    uid: String,
 }
 
 /// Whether a bearer token has the form of a JSON Web Token.
@@ -113,9 +119,19 @@ impl PodToken {
             return Err(PodTokenError::Expired);
         }
         let pod = place.pod.map(|pod| pod.name);
-        let account = place.serviceaccount.map(|account| account.name);
+        let (account, account_uid) =
+            place.serviceaccount.map(|account| (account.name, account.uid)).unzip();
+        let account_uid = account_uid.unwrap_or_default();
         let life = Duration::from_secs(exp.saturating_sub(iat));
-        Ok(Self { namespace: place.namespace, pod, account, life, audience })
+        Ok(Self {
+            namespace: place.namespace,
+            pod,
+            account,
+            account_uid,
+            issued: iat,
+            life,
+            audience,
+        })
     }
 }
 

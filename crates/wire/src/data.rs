@@ -20,6 +20,9 @@ pub struct BlobStatus {
     pub stored: bool,
     /// The name that a person gave it. A blob without one stays only while a run or a Training needs it.
     pub name: Option<String>,
+    /// Whether it is kept for an object of Kubernetes. Callers who are confined to a queue are not told.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub named_by_object: bool,
     /// The blobs that it retains, such as the contents of a directory.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub parts: Option<BlobParts>,
@@ -171,6 +174,23 @@ pub struct DataReport {
     pub held: BTreeMap<String, u64>,
     /// Blobs that it has lost; at most 1,000.
     pub lost: Vec<String>,
+}
+
+/// Body of `PUT /wanted/{owner}`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct WantedBlobs {
+    /// Blobs that objects name. Other blobs in the range of the next two fields are released.
+    #[schema(value_type = Vec<String>)]
+    pub blobs: Vec<BlobId>,
+    /// The last digest before the range.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>)]
+    pub after: Option<BlobId>,
+    /// The last digest of the range.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>)]
+    pub through: Option<BlobId>,
 }
 
 /// Body of `POST /nodes/{node_id}/data/compare`.

@@ -20,6 +20,7 @@ pub mod job;
 pub mod limits;
 pub mod lock;
 pub mod mode;
+pub mod namespace;
 pub mod network;
 pub mod notify;
 pub mod optimization;

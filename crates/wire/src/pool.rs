@@ -1,6 +1,6 @@
 //! Pools of pods that run work, as the Kubernetes controller and the agents speak of them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -29,6 +29,9 @@ pub struct Pools {
     /// Whether namespaces serve themselves.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub self_service: bool,
+    /// In the reply of `PUT /pools`: the namespaces that the controller must report, each with the UIDs of its new service accounts.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub unconfirmed: BTreeMap<String, BTreeSet<String>>,
 }
 
 /// The work and the runners of a pool.

@@ -72,7 +72,7 @@ impl Route {
         let frequent = [Right::Sessions, Right::Locks, Right::Work, Right::Peer, Right::Runner];
         self.method != "GET"
             && self.repeat != Repeat::WithKeys
-            && self.path != "/pools"
+            && !["/pools", "/wanted/{owner}"].contains(&self.path)
             && !self.rights.iter().any(|right| frequent.contains(right))
     }
 }

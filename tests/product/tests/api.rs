@@ -11,6 +11,7 @@ mod leadership;
 mod lifecycle;
 mod loops;
 mod many;
+mod namespaces;
 mod old_agents;
 mod once;
 mod outage;
@@ -93,6 +94,10 @@ tests! { with_controller =>
     once::a_lost_run_is_told_and_not_begun_again,
     leadership::a_deleted_lease_is_made_again,
     leadership::one_of_two_writes,
+}
+
+tests! { namespaces::with_self_service =>
+    namespaces::a_new_namespace_gets_the_old_data_only_from_an_administrator,
 }
 
 /// This takes too long for `make test`: `make e2e-long` runs it.

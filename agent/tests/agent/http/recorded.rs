@@ -263,9 +263,9 @@ impl Words {
 /// The kind of a field whose value differs between runs.
 fn kind(path: &str, field: &str) -> Option<&'static str> {
     let kind = match field {
-        "acquired_at" | "created_at" | "deadline" | "ended_at" | "expires_at" | "retry_at"
-        | "lease_expires" | "now" | "now_ms" | "measured_at" | "since" | "started_at"
-        | "submitted_at" | "time" | "until" | "updated_at" => "time",
+        "acquired_at" | "created_at" | "deadline" | "deleted_at" | "ended_at" | "expires_at"
+        | "retry_at" | "lease_expires" | "now" | "now_ms" | "measured_at" | "since"
+        | "started_at" | "submitted_at" | "time" | "until" | "updated_at" => "time",
         "age_seconds"
         | "contact_age_seconds"
         | "last_change_seconds"

@@ -107,6 +107,7 @@ impl Server {
             pool_has_work: Default::default(),
             reports: Default::default(),
             origins: tokio::sync::watch::Sender::new(Some(Default::default())),
+            unconfirmed: Default::default(),
             large_object: tokio::sync::Mutex::default(),
         };
         Arc::new(Runs::new(Arc::new(context)))
@@ -203,6 +204,7 @@ impl Agents {
             .route("/runs/{run_id}/disown", post(disown))
             .route("/owned_runs", get(owned))
             .route("/events", get(ends))
+            .fallback(async || problem(StatusCode::NOT_FOUND, "NOT_FOUND"))
             .with_state(known.clone());
         Self { known, address: serve(routes).await }
     }

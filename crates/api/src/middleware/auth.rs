@@ -236,7 +236,7 @@ pub(crate) async fn authenticate(
             Principal::secret_holder()
         }
         Certificate::None => Some(match token_of_pod(&parts.headers) {
-            Some(token) => kubernetes::caller(&app.requests, token)?,
+            Some(token) => kubernetes::caller(app, token).await?,
             None => holder_of_token(app, &parts.headers).await?,
         }),
     };

@@ -14,6 +14,7 @@ use ringrift_node::requests::failure::Failure;
 use ringrift_wire::pool::{PodKeys, PoolLoad, PoolObstacle, PoolObstacles, Pools};
 use ringrift_wire::problem::Problem;
 
+use crate::AppState;
 use crate::middleware::body::JsonBody;
 use crate::middleware::reply::Answer;
 
@@ -74,13 +75,16 @@ fn pools(machine: &Machine, is_crowded: bool) -> Pools {
     responses((status = 200, body = Pools), (status = "default", body = Problem))
 )]
 pub(crate) async fn report(
-    State(requests): State<Arc<Requests>>,
+    State(app): State<AppState>,
     JsonBody(PoolObstacles { obstacles }): JsonBody<PoolObstacles>,
 ) -> Answer<Pools> {
     let obstacle =
         |(name, PoolObstacle { reason, message })| (name, Obstacle { word: reason, message });
+    let requests = &app.requests;
     requests.obstacles.send_replace(Arc::new(obstacles.into_iter().map(obstacle).collect()));
-    list(State(requests)).await
+    let Json(pools) = list(State(Arc::clone(requests))).await?;
+    let unconfirmed = requests.view_own(|machine| app.port.unconfirmed.take(machine))?;
+    Ok(Json(Pools { unconfirmed, ..pools }))
 }
 
 /// Replaces the keys with which agents check the tokens of pods; from the controller.

@@ -22,6 +22,8 @@ pub(crate) const USERS: &str = "default";
 pub(crate) const RUN_LIMIT: Duration = Duration::from_secs(300);
 /// Something that the controller does within a look or two.
 pub(crate) const SOON: Duration = Duration::from_secs(60);
+/// That of the tokens with which people serve themselves.
+pub(crate) const AUDIENCE: &str = "ringrift:test";
 const TOKEN: &str = "of-the-api-tier";
 
 /// An agent, which is a cluster of its own.
@@ -57,6 +59,8 @@ impl Agent {
 pub(crate) struct World {
     pub(crate) api: ApiServer,
     pub(crate) agent: Agent,
+    /// For the controllers that start next.
+    pub(crate) has_self_service: bool,
     /// The controllers by name, each with the address of its probes and metrics.
     controllers: BTreeMap<String, (Program, Client)>,
     root: PathBuf,
@@ -69,7 +73,8 @@ impl World {
         let api = ApiServer::start().await?;
         std::fs::write(api.dir().join("token"), TOKEN)?;
         let agent = Agent::new("agent")?;
-        let mut world = Self { api, agent, controllers: BTreeMap::new(), root };
+        let mut world =
+            Self { api, agent, has_self_service: false, controllers: BTreeMap::new(), root };
         world.start_agent().await?;
         println!("an API server and an agent are ready after {:?}", begin.elapsed());
         Ok(world)
@@ -143,7 +148,7 @@ impl World {
     ) -> Checked<()> {
         let kubeconfig = self.account(namespace).await?;
         let port = free_port()?;
-        let arguments = [
+        let mut arguments = vec![
             // Without TLS, since the agents of an earlier version in this test have no certificate.
             format!("--agents=http://127.0.0.1:{agent_port}"),
             format!("--token-file={}", self.api.dir().join("token").display()),
@@ -152,6 +157,7 @@ impl World {
             format!("--identity={name}"),
             format!("--listen=127.0.0.1:{port}"),
         ];
+        arguments.extend(self.has_self_service.then(|| format!("--self-service={AUDIENCE}")));
         let path = self.binary("ringrift-controller")?;
         let environment = [("KUBECONFIG", kubeconfig.as_path())];
         let log = format!("controller-{name}");

@@ -3,14 +3,65 @@
 use std::time::Duration;
 
 use ringrift_core::access::{Principal, Role};
+use ringrift_core::namespace::TokenOrigin;
 use ringrift_core::queue::pool;
 use ringrift_node::requests::Requests;
 use ringrift_node::requests::failure::Failure;
 use ringrift_trust::pod::{PodToken, PodTokenError};
+use ringrift_wire::namespace::NamespaceUid;
 use ringrift_wire::pool::{EDIT_ACCOUNT, PodKeys, USER_TOKEN_SECONDS_MAX, VIEW_ACCOUNT, audience};
 use ringrift_wire::problem::Code;
 
-pub(super) fn caller(requests: &Requests, token: &str) -> Result<Principal, Failure> {
+use crate::AppState;
+
+/// The first token of a service account waits this long for the controller, which comes once a second. Callers wait five seconds.
+const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(3);
+const CONFIRMATION_POLL: Duration = Duration::from_millis(50);
+
+pub(super) async fn caller(app: &AppState, token: &str) -> Result<Principal, Failure> {
+    let (token, caller) = check(&app.requests, token)?;
+    confirm_namespace(app, &token).await?;
+    Ok(caller)
+}
+
+/// A token has only the name of its namespace, which an earlier or a later one may have too.
+async fn confirm_namespace(app: &AppState, token: &PodToken) -> Result<(), Failure> {
+    let PodToken { namespace, account_uid, issued, .. } = token;
+    let scope = pool::scope(namespace)
+        .ok_or_else(|| Failure::problem(Code::Unauthorized, PodTokenError::Content.to_string()))?;
+    let replica = app.requests.replica()?;
+    // This replica must have applied the confirmation itself, since it serves blobs by its own copy.
+    let origin =
+        || replica.read(|machine| machine.namespaces().origin_of(&scope, account_uid, *issued));
+    if origin() == TokenOrigin::Unconfirmed {
+        let confirmed = async {
+            let path = format!("/namespaces/{namespace}/accounts/{account_uid}");
+            if let Err(error) = app.port.own_client.post::<_, NamespaceUid>(&path, &()).await {
+                tracing::debug!(%error, "cannot ask for the confirmation of a service account");
+            }
+            while origin() == TokenOrigin::Unconfirmed {
+                tokio::time::sleep(CONFIRMATION_POLL).await;
+            }
+        };
+        let _is_confirmed = tokio::time::timeout(CONFIRMATION_TIMEOUT, confirmed).await;
+    }
+    match origin() {
+        TokenOrigin::Current => Ok(()),
+        TokenOrigin::Deleted => {
+            let text =
+                format!("the token is of an earlier namespace {namespace}, which was deleted");
+            Err(Failure::problem(Code::Unauthorized, text))
+        }
+        TokenOrigin::Unconfirmed => {
+            let text = format!(
+                "the controller has yet to confirm a new service account of the namespace {namespace}; check that it runs"
+            );
+            Err(Failure::problem(Code::Unavailable, text).retry_after(1))
+        }
+    }
+}
+
+fn check(requests: &Requests, token: &str) -> Result<(PodToken, Principal), Failure> {
     let refuse = |text: String| Failure::problem(Code::Unauthorized, text);
     let replica = requests.consensus.as_ref();
     let replica = replica.ok_or_else(|| {
@@ -30,10 +81,11 @@ pub(super) fn caller(requests: &Requests, token: &str) -> Result<Principal, Fail
     let role = match token.account.as_deref() {
         Some(EDIT_ACCOUNT) => Role::Submit,
         Some(VIEW_ACCOUNT) => Role::Read,
-        _ => return runner(&token, &of_pools).map_err(refuse),
+        _ => return runner(&token, &of_pools).map(|runner| (token, runner)).map_err(refuse),
     };
     let keys = if isolates { serde_json::from_str::<PodKeys>(&keys).ok() } else { None };
-    person(&token, role, keys.and_then(|keys| keys.user_audience).as_deref()).map_err(refuse)
+    let person = person(&token, role, keys.and_then(|keys| keys.user_audience).as_deref());
+    Ok((token, person.map_err(refuse)?))
 }
 
 /// The token names the namespace and the pod, and its audience the pool.

@@ -21,6 +21,7 @@ pub fn blob_status(catalog: &Catalog, id: BlobId, queue: Option<&QueueName>) -> 
         holders: holders.iter().map(ToString::to_string).collect(),
         stored: catalog.store().blobs.contains(&id),
         name: catalog.name(&id, queue).cloned(),
+        named_by_object: queue.is_none() && catalog.is_wanted(&id),
         copies: None,
         safe: None,
         parts: (!parts.is_empty()).then(|| BlobParts {

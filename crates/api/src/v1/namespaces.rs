@@ -1,0 +1,172 @@
+//! The UIDs of namespaces, and the data of deleted ones.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, PoisonError};
+
+use axum::Json;
+use axum::extract::{Path, State};
+use ringrift_core::command::{Command, FORMAT_12};
+use ringrift_core::id::QueueName;
+use ringrift_core::limits;
+use ringrift_core::machine::Machine;
+use ringrift_core::namespace::{NamespaceChange, Remains, Sighting};
+use ringrift_core::queue::pool;
+use ringrift_node::requests::failure::Failure;
+use ringrift_node::requests::{Requests, convert};
+use ringrift_wire::namespace::{DeletedNamespace, NamespaceReport, NamespaceUid, Namespaces};
+use ringrift_wire::problem::Problem;
+
+use crate::AppState;
+use crate::middleware::body::JsonBody;
+use crate::middleware::reply::Answer;
+
+/// The accounts of one namespace that one round of the controller confirms. The others ask again.
+const ACCOUNTS_ASKED_MAX: usize = 32;
+
+/// On the leader: the service accounts whose tokens wait for the controller, by namespace. All of these have a recorded UID.
+#[derive(Debug, Default)]
+pub(crate) struct UnconfirmedAccounts(Mutex<BTreeMap<String, BTreeSet<String>>>);
+
+impl UnconfirmedAccounts {
+    /// Returns the namespaces that the controller must read, each with its accounts.
+    pub(super) fn take(&self, machine: &Machine) -> BTreeMap<String, BTreeSet<String>> {
+        let mut all = std::mem::take(&mut *self.0.lock().unwrap_or_else(PoisonError::into_inner));
+        if machine.format() >= FORMAT_12 {
+            for scope in machine.unrecorded_namespaces() {
+                all.entry(name_of(&scope)).or_default();
+            }
+        }
+        all
+    }
+}
+
+fn name_of(scope: &QueueName) -> String {
+    pool::namespace_in(scope).unwrap_or_default().to_owned()
+}
+
+fn scope_of(namespace: &str) -> Result<QueueName, Failure> {
+    pool::scope_by_id(namespace)
+        .ok_or_else(|| Failure::invalid("namespace", "is no name of a namespace"))
+}
+
+fn listing(machine: &Machine) -> Namespaces {
+    let known = machine.namespaces();
+    let current =
+        known.scopes().filter_map(|scope| Some((name_of(scope), known.uid(scope)?.to_owned())));
+    let deleted = machine.remains().into_iter().map(|remains| {
+        let Remains { scope, since, runs, uploads, upload_bytes } = remains;
+        DeletedNamespace {
+            id: name_of(&scope),
+            deleted_at: convert::unix_seconds(since),
+            runs: runs as u64,
+            uploads: uploads as u64,
+            upload_bytes,
+        }
+    });
+    Namespaces { current: current.collect(), deleted: deleted.collect() }
+}
+
+async fn uid_of(requests: &Requests, scope: &QueueName) -> Answer<NamespaceUid> {
+    let uid = requests.view(|machine| machine.namespaces().uid(scope).map(str::to_owned)).await?;
+    Ok(Json(NamespaceUid { uid }))
+}
+
+/// The namespaces of Kubernetes that use the cluster, and the deleted ones of which data is left.
+#[utoipa::path(
+    get, path = "/namespaces", operation_id = "namespace_list", tag = "access",
+    responses((status = 200, body = Namespaces), (status = "default", body = Problem))
+)]
+pub(crate) async fn list(State(requests): State<Arc<Requests>>) -> Answer<Namespaces> {
+    Ok(Json(requests.view(listing).await?))
+}
+
+/// The UID that the data of a namespace belongs to.
+#[utoipa::path(
+    get, path = "/namespaces/{namespace}", operation_id = "namespace_get", tag = "access",
+    params(("namespace" = String, Path, description = "Its name.")),
+    responses((status = 200, body = NamespaceUid), (status = "default", body = Problem))
+)]
+pub(crate) async fn get(
+    State(requests): State<Arc<Requests>>,
+    Path(namespace): Path<String>,
+) -> Answer<NamespaceUid> {
+    uid_of(&requests, &scope_of(&namespace)?).await
+}
+
+/// Tells which namespace has a name now; from the controller. The data of an earlier one is set aside.
+#[utoipa::path(
+    put, path = "/namespaces/{namespace}", operation_id = "namespace_report", tag = "access",
+    params(("namespace" = String, Path, description = "Its name.")),
+    request_body = NamespaceReport,
+    responses((status = 200, body = NamespaceUid), (status = "default", body = Problem))
+)]
+pub(crate) async fn report(
+    State(requests): State<Arc<Requests>>,
+    Path(namespace): Path<String>,
+    JsonBody(NamespaceReport { known_uid, uid, created_at, accounts }): JsonBody<NamespaceReport>,
+) -> Answer<NamespaceUid> {
+    let scope = scope_of(&namespace)?;
+    if uid.as_ref().is_some_and(|uid| uid.len() > limits::NAME_BYTES_MAX) {
+        return Err(Failure::invalid("uid", format!("may have {} bytes", limits::NAME_BYTES_MAX)));
+    }
+    let found = uid.map(|uid| Sighting { uid, created: created_at, accounts });
+    let change = NamespaceChange::Observe { known_uid, found };
+    requests.commit(Command::ChangeNamespace { scope: scope.clone(), change }).await?;
+    uid_of(&requests, &scope).await
+}
+
+/// Deletes the runs, Trainings, uploads and ratings of a deleted namespace.
+#[utoipa::path(
+    delete, path = "/namespaces/{namespace}", operation_id = "namespace_purge", tag = "access",
+    params(("namespace" = String, Path, description = "The id of a deleted namespace, such as `lab:5b1c09ae`.")),
+    responses((status = 200, body = Namespaces), (status = "default", body = Problem))
+)]
+pub(crate) async fn purge(
+    State(requests): State<Arc<Requests>>,
+    Path(id): Path<String>,
+) -> Answer<Namespaces> {
+    requests
+        .commit(Command::ChangeNamespace { scope: scope_of(&id)?, change: NamespaceChange::Purge })
+        .await?;
+    list(State(requests)).await
+}
+
+/// Gives the data of a deleted namespace to the one that has its name now.
+#[utoipa::path(
+    post, path = "/namespaces/{namespace}/hand_over", operation_id = "namespace_hand_over", tag = "access",
+    params(("namespace" = String, Path, description = "The id of a deleted namespace, such as `lab:5b1c09ae`.")),
+    responses((status = 200, body = Namespaces), (status = "default", body = Problem))
+)]
+pub(crate) async fn hand_over(
+    State(requests): State<Arc<Requests>>,
+    Path(id): Path<String>,
+) -> Answer<Namespaces> {
+    requests
+        .commit(Command::ChangeNamespace {
+            scope: scope_of(&id)?,
+            change: NamespaceChange::HandOver,
+        })
+        .await?;
+    list(State(requests)).await
+}
+
+/// For agents: a token of this service account waits until the controller has read its namespace.
+#[utoipa::path(
+    post, path = "/namespaces/{namespace}/accounts/{uid}", operation_id = "namespace_ask", tag = "access",
+    params(("namespace" = String, Path, description = "Its name."), ("uid" = String, Path, description = "The UID of the account.")),
+    responses((status = 200, body = NamespaceUid), (status = "default", body = Problem))
+)]
+pub(crate) async fn ask(
+    State(app): State<AppState>,
+    Path((namespace, account)): Path<(String, String)>,
+) -> Answer<NamespaceUid> {
+    let known = uid_of(&app.requests, &scope_of(&namespace)?).await?;
+    if known.uid.is_some() {
+        let mut all = app.port.unconfirmed.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let accounts = all.entry(namespace).or_default();
+        if accounts.len() < ACCOUNTS_ASKED_MAX {
+            accounts.insert(account);
+        }
+    }
+    Ok(known)
+}
