@@ -24,6 +24,7 @@ pub(crate) mod help;
 mod logs;
 mod ls;
 mod mode;
+mod namespaces;
 mod nodes;
 mod notify;
 mod optimization;
@@ -174,6 +175,11 @@ pub(crate) enum Command {
     /// Resume scheduling tasks on a drained node.
     #[command(alias = "uncordon")]
     Undrain(NodeName),
+    /// List the namespaces of Kubernetes; hand the data of deleted ones over, or purge it.
+    Namespaces {
+        #[command(subcommand)]
+        command: Option<namespaces::NamespacesCommand>,
+    },
     /// Start and stop machines by the demand of the queues.
     Autoscale(Box<autoscale::AutoscaleFlags>),
     /// Print a shell completion script.
@@ -307,6 +313,7 @@ pub(crate) async fn carry_out(
         Command::Update(update) => change::update(connection, &update, json).await,
         Command::Forget(run) => forget::run(connection, &run.run_id, json).await,
         Command::Events(events) => events::run(connection, &events, json).await,
+        Command::Namespaces { command } => namespaces::run(connection, command, json).await,
         Command::Queues { command } => queues::run(connection, command, json).await,
         Command::Nodes => nodes::run(connection, json).await,
         Command::Node(nodes::OwnNode::Probe) => nodes::probe().await,

@@ -9,7 +9,10 @@ use super::Args;
 const GROUPS: &[(&str, &[&str])] = &[
     (
         "Run work",
-        &["submit", "apply", "wait", "cancel", "retry", "suspend", "resume", "update", "forget"],
+        &[
+            "submit", "apply", "wait", "cancel", "retry", "suspend", "resume", "update",
+            "forget",
+        ],
     ),
     (
         "Inspect runs",
@@ -18,7 +21,20 @@ const GROUPS: &[(&str, &[&str])] = &[
     ("Test and rate", &["gauntlet", "tournament", "fastchess", "games", "elo", "stats"]),
     ("Train and tune", &["training", "optimization", "data", "checkpoint"]),
     ("Monitor", &["status", "top", "ui", "events", "nodes", "node", "notify", "doctor", "debug"]),
-    ("Administer", &["queues", "drain", "undrain", "autoscale", "cluster", "mode", "token", "ca"]),
+    (
+        "Administer",
+        &[
+            "queues",
+            "namespaces",
+            "drain",
+            "undrain",
+            "autoscale",
+            "cluster",
+            "mode",
+            "token",
+            "ca",
+        ],
+    ),
     ("Set up the shell", &["completions", "man"]),
 ];
 
@@ -56,6 +72,7 @@ const EXAMPLES: &[&str] = &[
     "ringrift doctor --node gpu-3",
     "ringrift doctor --local -- --listen 10.0.0.1:8770",
     "ringrift queues set research --weight 2 --max-running 16",
+    "ringrift namespaces hand-over lab:5b1c09ae",
     "ringrift drain gpu-3 --deadline 10m --wait",
     "ringrift autoscale --max 8 --gpus 4 --start ./rent.sh --stop ./release.sh",
     "ringrift cluster backup cluster.backup",
