@@ -24,6 +24,7 @@ mod digest;
 mod events;
 mod extension;
 mod finding;
+mod forks;
 mod freshness;
 mod kind;
 mod news;

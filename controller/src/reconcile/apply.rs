@@ -16,7 +16,7 @@ use super::build::{Built, build};
 use super::cached::Reader;
 use super::claim::Ours;
 use super::dereference::dereference;
-use super::{Kind, StageError, digest, extension, freshness, revision, run_id};
+use super::{Kind, StageError, digest, extension, forks, freshness, revision, run_id};
 use crate::context::Context;
 use crate::namespaces::{self, ConfirmError};
 use crate::server::{ServerError, in_time, name_of, namespace_of};
@@ -56,9 +56,19 @@ pub(super) async fn apply<K: Kind>(
         }
         Err(_) => {}
     }
+    let source = match object.fork() {
+        Some(fork) => Some(forks::source_of(fork, object.meta(), context).await?),
+        None => None,
+    };
     // The reader keeps its lock until the submission has been sent.
     let mut reader = Reader::new(context);
-    let (built, spelling) = prepare(object, &object.control().after, &mut reader, context).await?;
+    let (mut built, spelling) =
+        prepare(object, &object.control().after, &mut reader, context).await?;
+    if let RunSpec::Training(spec) = &mut built.submit.spec
+        && let Some((fork, source)) = spec.initial.fork.as_mut().zip(source)
+    {
+        fork.training = source;
+    }
     submit(object, built, &spelling, claim.cluster_id, context).await?;
     Ok(revision::record(object, context.agents.run(&run_id).await?, None))
 }
@@ -166,9 +176,11 @@ fn was_held_back<K: Kind>(object: &K) -> bool {
 async fn update<K: Kind>(object: &K, run: &RunStatus, context: &Context) -> Result<(), StageError> {
     let mut reader = Reader::new(context);
     let (built, spelling) = prepare(object, &[], &mut reader, context).await?;
-    let Submit { spec: RunSpec::Training(spec), pool, train_pool, .. } = built.submit else {
+    let Submit { spec: RunSpec::Training(mut spec), pool, train_pool, .. } = built.submit else {
         return Ok(());
     };
+    // It cannot change, and the object that it names may have been deleted.
+    spec.initial.fork = None;
     if run.pool.is_some() && pool.is_none() && train_pool.is_none() {
         let text = "a Training in pods needs spec.image or spec.runnerPoolName";
         return Err(StageError::Waits(Reason::SpecInvalid, text.to_owned()));

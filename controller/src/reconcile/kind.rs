@@ -14,6 +14,7 @@ use ringrift_spec::limits;
 use ringrift_spec::play::manifest::Contestant;
 use ringrift_spec::program::manifest::EnvVar;
 use ringrift_spec::resources::manifest::Resources;
+use ringrift_spec::training::manifest::Fork;
 use ringrift_wire::manifest::Manifest;
 
 use crate::server::Stored;
@@ -65,6 +66,11 @@ pub(crate) trait Kind:
 
     /// The last generation of a Training, which is the only kind whose work may change.
     fn generations(&self) -> Option<i64> {
+        None
+    }
+
+    /// The source of a Training that is a fork.
+    fn fork(&self) -> Option<&Fork> {
         None
     }
 
@@ -241,6 +247,10 @@ impl Kind for Training {
 
     fn pool_of_trainer(&self) -> Option<&String> {
         self.spec.0.train.runner_pool_name.as_ref()
+    }
+
+    fn fork(&self) -> Option<&Fork> {
+        self.spec.0.initial.fork.as_ref()
     }
 
     fn deletes_champion(&self) -> bool {

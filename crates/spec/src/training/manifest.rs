@@ -214,7 +214,8 @@ pub struct Initial {
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[schemars(!deny_unknown_fields)]
 pub struct Fork {
-    /// Its `status.runId`.
+    /// The name of a Training object in this namespace, or its `status.runId`. With a name, this one waits until that has
+    /// finished `generation`, or else its own `generations`.
     #[schemars(length(min = 1, max = 253))]
     pub training: String,
     /// The last generation whose games are taken, and the model. By default all games, and the champion.
