@@ -37,6 +37,7 @@ mod status;
 mod tests;
 mod told;
 mod turns;
+mod uploads;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -59,6 +60,8 @@ use ringrift_wire::run::{Phase, RunStatus};
 use told::Told;
 use tracing::{debug, warn};
 use turns::{PoolSeen, Turns};
+use uploads::NamedBlobs;
+pub(crate) use uploads::keep_uploads;
 
 use crate::args::LostRuns;
 use crate::context::Context;
@@ -79,6 +82,9 @@ pub(crate) struct Runs {
     retries: Retries,
     releases: Retries,
     told: Told,
+    /// The digest of each finished object's work as of its last observed edit, by run id.
+    works: Told,
+    named_blobs: NamedBlobs,
 }
 
 impl Runs {
@@ -90,6 +96,8 @@ impl Runs {
             retries: Default::default(),
             releases: Default::default(),
             told: Default::default(),
+            works: Default::default(),
+            named_blobs: Default::default(),
         }
     }
 }
@@ -110,11 +118,12 @@ pub(crate) async fn look_after<K: Kind>(runs: Arc<Runs>) {
     let namespace = runs.context.settings.watch_namespace.as_deref();
     let (store, changes) =
         server::watch::<Cached<K>>(server::within(&runs.context.kube, namespace), None);
-    Controller::for_stream(changes, store)
+    let listed = runs.named_blobs.add_when_listed(store.clone());
+    let looks = Controller::for_stream(changes, store)
         .reconcile_on(news::ended::<K>(runs.clone()))
         .reconcile_on(news::of_pools::<K>(runs.clone()))
         .with_config(Config::default().concurrency(LOOKS_MAX))
-        .run(look::<K>, retry::<K>, runs)
+        .run(look::<K>, retry::<K>, runs.clone())
         .for_each(|outcome| async move {
             match outcome {
                 Ok((object, _)) => debug!(kind = K::NAME, name = object.name, "object looked at"),
@@ -129,8 +138,8 @@ pub(crate) async fn look_after<K: Kind>(runs: Arc<Runs>) {
                 Err(ControllerError::ObjectNotFound(_)) => {}
                 Err(error) => warn!(kind = K::NAME, %error, "watch interrupted"),
             }
-        })
-        .await;
+        });
+    tokio::join!(listed, looks);
 }
 
 async fn look<K: Kind>(object: Arc<Cached<K>>, runs: Arc<Runs>) -> Result<Action, LookError> {
@@ -164,7 +173,10 @@ fn is_live(metadata: &ObjectMeta) -> bool {
 
 /// Does what the object's state requires. The finalizer is set before anything is done, and removed after everything is undone.
 /// Metadata is enough for that, so an object that cannot be read can still be deleted.
-async fn attend<K: Kind>(Cached(object): &Cached<K>, runs: &Runs) -> Result<Action, LookError> {
+async fn attend<K: Kind>(
+    Cached(object, spec): &Cached<K>,
+    runs: &Runs,
+) -> Result<Action, LookError> {
     let metadata = object.meta();
     let context = &runs.context;
     let run_id = run_id::<K>(metadata);

@@ -22,7 +22,7 @@ use crate::context::{Context, Installation, Outage};
 use crate::http::{Probes, Pulse, serve};
 use crate::leadership::{Elector, Term};
 use crate::metrics::Metrics;
-use crate::reconcile::{Runs, cancel_orphans, look_after};
+use crate::reconcile::{Runs, cancel_orphans, keep_uploads, look_after};
 use crate::{namespaces, pools, queues, secret, server};
 
 /// Timeout of a call to an agent. A commit takes milliseconds, and a new leader a second or two.
@@ -285,6 +285,7 @@ async fn lead(context: Arc<Context>) -> &'static str {
         () = cancel_orphans(&context) => "the search for orphans",
         () = pools::keep(&context) => "the watch of RunnerPools",
         () = namespaces::keep(&context) => "the check of namespaces",
+        () = keep_uploads(&runs) => "the list of uploads",
         () = queues::keep(&context) => "the watch of WorkQueues",
         () = look_after::<Gauntlet>(runs.clone()) => "the watch of Gauntlets",
         () = look_after::<Job>(runs.clone()) => "the watch of Jobs",

@@ -4,10 +4,13 @@
 //! openings. So the copy lacks them, and the submission asks the API server for them.
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 
 use kube::api::ObjectMeta;
 use kube::core::DeserializeGuard;
 use ringrift_crds::condition::Reason;
+use ringrift_spec::data::BlobId;
+use ringrift_trust::pin::digest_of;
 use ringrift_wire::manifest::Spelling;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
@@ -24,21 +27,45 @@ use crate::server::{self, ServerError, Stored, name_of, namespace_of};
 const SMALL_BYTES_MAX: usize = 16 * 1024;
 /// The JSON of an object and of the Engine of each contestant: twice what the agents take as one run.
 const SUBMISSION_BYTES_MAX: usize = 4 * 1024 * 1024;
+/// The fields whose changes still have an effect when an object has finished.
+const AFTER_THE_END: [&str; 3] =
+    ["ttlSecondsAfterSucceeded", "ttlSecondsAfterFailed", "deleteChampion"];
 
 /// An object without its large fields, or the error and the metadata of one that cannot be read.
 #[derive(Debug, Clone)]
-pub(super) struct Cached<K>(pub(super) DeserializeGuard<K>);
+pub(super) struct Cached<K>(pub(super) DeserializeGuard<K>, pub(super) SpecSummary);
+
+/// The things about a spec that its copy no longer shows.
+#[derive(Debug, Clone, Default)]
+pub(super) struct SpecSummary {
+    /// The blobs that it names.
+    pub(super) blobs: Box<[BlobId]>,
+    /// The digest of all but the fields [`AFTER_THE_END`].
+    pub(super) work: [u8; 32],
+}
+
+impl SpecSummary {
+    fn of(object: &RawValue) -> Option<Self> {
+        let fields: BTreeMap<String, &RawValue> = serde_json::from_str(object.get()).ok()?;
+        let spec = fields.get("spec")?.get();
+        let mut work: BTreeMap<String, &RawValue> = serde_json::from_str(spec).ok()?;
+        work.retain(|field, _| !AFTER_THE_END.contains(&field.as_str()));
+        let work = digest_of(&serde_json::to_vec(&work).ok()?);
+        Some(Self { blobs: BlobId::all_in(spec).collect(), work })
+    }
+}
 
 impl<'de, K: Kind> Deserialize<'de> for Cached<K> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let whole = Box::<RawValue>::deserialize(deserializer)?;
+        let summary = SpecSummary::of(&whole).unwrap_or_default();
         let text = without(&whole, &["spec", "template", "each"]).unwrap_or(whole);
         let mut object: DeserializeGuard<K> =
             serde_json::from_str(&upgrade::<K>(text.get()).0).map_err(D::Error::custom)?;
         if let Ok(readable) = &mut object.0 {
             readable.lighten();
         }
-        Ok(Self(object))
+        Ok(Self(object, summary))
     }
 }
 
