@@ -45,6 +45,7 @@ use std::time::Duration;
 use accounts::Accounts;
 use cached::Cached;
 use claim::Claim;
+use events::Event;
 use finding::Finding;
 use futures::StreamExt as _;
 pub(crate) use kind::Kind;
@@ -193,6 +194,10 @@ async fn attend<K: Kind>(
     if matches!(claim, Claim::Ours(_)) && is_live(metadata) {
         runs.accounts.provide(server::namespace_of(metadata), context).await;
     }
+    let work = hex::encode(spec.work);
+    if end.is_some() && object.0.as_ref().is_ok_and(|readable| !status::is_behind(readable)) {
+        runs.works.note(&run_id, &work);
+    }
     match (&object.0, &claim, end) {
         (Ok(readable), _, _) if is_of_others(readable) => return Ok(Action::await_change()),
         (_, Claim::Theirs(controller), _) => {
@@ -205,7 +210,13 @@ async fn attend<K: Kind>(
         _ if !is_live(metadata) => {}
         (Err(invalid), _, _) => status::tell_malformed::<K>(runs, metadata, &invalid.error).await?,
         (Ok(readable), _, Some(_)) if status::is_behind(readable) => {
-            status::observe_edit(readable, runs).await?
+            status::observe_edit(readable, runs).await?;
+            if !runs.works.knows(&run_id, &work) {
+                let event = Event::EditIgnored {
+                    can_reopen: end == Some(true) && readable.generations().is_some(),
+                };
+                events::publish::<K>(context, metadata, &event).await;
+            }
         }
         (Ok(readable), _, Some(false)) if K::IS_LOOP => {
             release::pause::<K>(metadata, context).await?;

@@ -16,6 +16,8 @@ pub(super) enum Event<'a> {
     Stalled { reason: Reason, message: &'a str },
     /// The run has ended, well or badly.
     Ended { well: bool, reason: Reason, message: &'a str },
+    /// The spec of a finished object has changed.
+    EditIgnored { can_reopen: bool },
     /// The object cannot be read.
     Malformed { error: &'a str },
     /// The object went before its run was cancelled.
@@ -34,6 +36,18 @@ pub(super) async fn publish<K: Kind>(context: &Context, metadata: &ObjectMeta, e
         }
         Event::Ended { well: false, reason, message } | Event::Stalled { reason, message } => {
             (WARNING, reason.as_str(), "Observe", (*message).to_owned())
+        }
+        Event::EditIgnored { can_reopen } => {
+            let generation = metadata.generation.unwrap_or_default();
+            let remedy = if *can_reopen {
+                "raise spec.generations to continue with the changes"
+            } else {
+                "`kubectl replace --force` runs it again"
+            };
+            let note = format!(
+                "the object has finished, so only the clean-up fields of its generation {generation} take effect; {remedy}"
+            );
+            (WARNING, "EditIgnored", "Observe", note)
         }
         Event::Malformed { error } => {
             let note = format!(

@@ -7,6 +7,7 @@
 
 mod admission;
 mod control;
+mod git;
 mod leadership;
 mod lifecycle;
 mod loops;
@@ -69,6 +70,9 @@ tests! { with_controller =>
     control::the_work_queue_default_guards_every_installation,
     loops::loops_keep_their_results_until_they_are_deleted,
     loops::a_changed_training_is_updated_and_keeps_other_updates,
+    git::a_fork_waits_for_the_object_that_it_names,
+    git::an_edit_without_effect_gets_an_event,
+    git::an_upload_is_kept_while_an_object_names_it,
     many::large_jobs_leave_the_controller_small,
     lifecycle::a_spec_that_the_agents_refuse_fails,
     lifecycle::a_deleted_object_cancels_its_run,

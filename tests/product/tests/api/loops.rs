@@ -10,7 +10,7 @@ use crate::api::world::{Checked, SOON, USERS, World, holds};
 const RUNNER: &str = r#"while read -r line; do id=${line#*\"id\":}; id=${id%%,*}
     echo "{\"id\": $id, \"result\": {\"games\": [{\"score\": \"win\"}, {\"score\": \"win\"}]}}"; done"#;
 
-fn training(more: Value) -> Value {
+pub(crate) fn training(more: Value) -> Value {
     let program = json!({ "command": ["/bin/sh", "-c", "echo $RINGRIFT_SEED > $RINGRIFT_OUT"] });
     let mut spec = json!({
         "generations": 2, "initial": program, "play": program, "train": program,
