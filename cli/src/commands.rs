@@ -82,6 +82,8 @@ pub(crate) enum Command {
     Submit(Box<submit::SubmitFlags>),
     /// Upload the directories of custom resources and apply them, with `kubectl ringrift`.
     Apply(apply::Apply),
+    /// Upload the directories of custom resources, and print them with digests for `kubectl diff` or a commit.
+    Resolve(apply::Resolve),
     /// Inside a task: store its checkpoint directory for the next attempt.
     ///
     /// The directory is `$RINGRIFT_CHECKPOINT`. The command returns when the cluster has it. During
@@ -287,6 +289,7 @@ pub(crate) async fn carry_out(
         Command::Status => status::run(connection, json).await,
         Command::Submit(submit) => submit::run(connection, *submit, json).await,
         Command::Apply(args) => apply::run(connection, &args, json).await,
+        Command::Resolve(args) => apply::print_resolved(connection, &args, json).await,
         Command::Checkpoint => checkpoint::run(json),
         Command::Ls(ls) => ls::run(connection, ls, json).await,
         Command::Top => top::run(connection, json).await,

@@ -17,7 +17,7 @@ pub(crate) mod record;
 pub(crate) mod resources;
 mod revisions;
 pub(crate) mod rules;
-mod scalars;
+pub(crate) mod scalars;
 pub(crate) mod table;
 pub(crate) mod text;
 pub(crate) mod values;

@@ -77,6 +77,7 @@ pub(crate) fn connect(words: Vec<OsString>) -> Result<(Args, Option<Access>), Fa
     match &mut args.command {
         Command::Submit(submit) => submit.kubectl = Some(kubectl.clone()),
         Command::Apply(apply) => apply.kubectl = Some(kubectl.clone()),
+        Command::Resolve(resolve) => resolve.input.kubectl = Some(kubectl.clone()),
         Command::Training(Training::Manifest(flags)) => {
             flags.namespace = kubectl.namespace().map(str::to_owned).or(flags.namespace.take())
         }
@@ -106,7 +107,7 @@ pub(crate) fn connect(words: Vec<OsString>) -> Result<(Args, Option<Access>), Fa
 /// Pods read only the uploads of their own namespace, so an administrator must make these for it too.
 fn uploads_for_object(command: &Command, kubectl: &Kubectl) -> bool {
     match command {
-        Command::Apply(_) | Command::Training(Training::Manifest(_)) => true,
+        Command::Apply(_) | Command::Resolve(_) | Command::Training(Training::Manifest(_)) => true,
         Command::Submit(submit) => submit.image.is_some(),
         Command::Data(_) => kubectl.namespace().is_some(),
         _ => false,

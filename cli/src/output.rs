@@ -188,9 +188,12 @@ pub(crate) fn print<T: Serialize>(
 
 /// Prints a spec or an object as YAML, or as JSON.
 pub(crate) fn document(is_json: bool, value: &serde_json::Value) -> Result<ExitCode, Failure> {
-    let yaml =
-        serde_saphyr::to_string(value).map_err(|error| Failure::failed(error.to_string()))?;
+    let yaml = yaml(value)?;
     print(is_json, value, |_| task_output(yaml.as_bytes()))
+}
+
+pub(crate) fn yaml(value: &serde_json::Value) -> Result<String, Failure> {
+    serde_saphyr::to_string(value).map_err(|error| Failure::failed(error.to_string()))
 }
 
 /// JSON in one line on standard output.

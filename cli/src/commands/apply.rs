@@ -1,20 +1,23 @@
-//! `kubectl ringrift apply` and `kubectl ringrift submit --image`: objects with uploaded directories.
+//! `kubectl ringrift apply`, `resolve` and `submit --image`: objects with uploaded directories.
 //!
 //! kubectl creates the objects, so the user's own rights and the namespace's policies hold.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
 use ringrift_client::Client;
+use ringrift_core::data::BlobId;
+use ringrift_wire::data::{BlobName, BlobStatus};
 use ringrift_wire::rows::{Row, RowWriter};
 use ringrift_wire::run::Play;
 use serde::Deserialize as _;
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::wait;
 use crate::input::openings::Openings;
-use crate::input::{file, program};
+use crate::input::{file, program, scalars};
 use crate::kubernetes::Kubectl;
 use crate::output::{self, Failure};
 use crate::{large, project};
@@ -36,6 +39,15 @@ pub(crate) struct Apply {
     pub(crate) kubectl: Option<Kubectl>,
 }
 
+#[derive(Debug, clap::Args)]
+pub(crate) struct Resolve {
+    #[command(flatten)]
+    pub(crate) input: Apply,
+    /// Keep the uploads under this name until `data rm`, as a manifest in Git needs.
+    #[arg(long, value_name = "NAME")]
+    keep: Option<String>,
+}
+
 /// Outside the plugin, the upload and the object could go to different clusters.
 pub(super) fn plugin<'a>(
     kubectl: Option<&'a Kubectl>,
@@ -49,23 +61,64 @@ pub(super) fn plugin<'a>(
 pub(crate) async fn run(client: &Client, args: &Apply, json: bool) -> Result<ExitCode, Failure> {
     let kubectl = plugin(args.kubectl.as_ref(), "apply")?;
     let mut documents = String::new();
-    for (mut text, object) in file::objects(&args.file)? {
-        if let Some(mut object) = object {
-            for pointer in UPLOADS {
-                let has_setup = object.pointer(&pointer.replace("upload", "setup")).is_some();
-                if let Some(Value::String(upload)) = object.pointer_mut(pointer) {
-                    let directory = program::beside(&args.file, upload);
-                    *upload = project::upload(client, &directory, has_setup).await?.to_string();
-                }
-            }
-            store_book(client, &mut object, &args.file).await?;
-            move_table(client, &mut object).await?;
-            text = object.to_string();
-        }
-        documents.extend(["---\n", &text, if text.ends_with('\n') { "" } else { "\n" }]);
+    for (text, object) in resolve(client, &args.file).await? {
+        append(&mut documents, &object.map_or(text, |object| object.to_string()));
     }
     output::task_output(send(kubectl, "apply", &documents, json)?.as_bytes());
     Ok(ExitCode::SUCCESS)
+}
+
+pub(crate) async fn print_resolved(
+    client: &Client,
+    args: &Resolve,
+    json: bool,
+) -> Result<ExitCode, Failure> {
+    plugin(args.input.kubectl.as_ref(), "resolve")?;
+    let mut documents = String::new();
+    let mut items = Vec::new();
+    let mut blobs = BTreeSet::new();
+    for (text, object) in resolve(client, &args.input.file).await? {
+        let given: Value = scalars::from_yaml(&text).map_err(Failure::usage)?;
+        let object = object.unwrap_or_else(|| given.clone());
+        let before = BTreeSet::from_iter(BlobId::all_in(&text));
+        blobs.extend(BlobId::all_in(&object.to_string()).filter(|blob| !before.contains(blob)));
+        // An unchanged document keeps its comments.
+        append(&mut documents, &if object == given { text } else { output::yaml(&object)? });
+        items.push(object);
+    }
+    if let Some(name) = &args.keep {
+        for blob in blobs {
+            let name = BlobName { name: Some(name.clone()) };
+            client.put::<_, BlobStatus>(&format!("/data/{blob}/name"), &name).await?;
+        }
+    } else if !blobs.is_empty() {
+        output::note(
+            "the uploads last ten minutes unless an object names them; for a commit, add --keep NAME",
+        );
+    }
+    let list = json!({ "apiVersion": "v1", "kind": "List", "items": items });
+    output::print(json, &list, |_| output::task_output(documents.as_bytes()))
+}
+
+fn append(documents: &mut String, text: &str) {
+    documents.extend(["---\n", text, if text.ends_with('\n') { "" } else { "\n" }]);
+}
+
+/// The text of each document of a file. Those of RingRift also have their value, with digests in place of paths.
+async fn resolve(client: &Client, file: &Path) -> Result<Vec<(String, Option<Value>)>, Failure> {
+    let mut documents = file::objects(file)?;
+    for object in documents.iter_mut().filter_map(|(_, object)| object.as_mut()) {
+        for pointer in UPLOADS {
+            let has_setup = object.pointer(&pointer.replace("upload", "setup")).is_some();
+            if let Some(Value::String(upload)) = object.pointer_mut(pointer) {
+                let directory = program::beside(file, upload);
+                *upload = project::upload(client, &directory, has_setup).await?.to_string();
+            }
+        }
+        store_book(client, object, file).await?;
+        move_table(client, object).await?;
+    }
+    Ok(documents)
 }
 
 /// Replaces the path of a book with its address.

@@ -10,7 +10,7 @@ const GROUPS: &[(&str, &[&str])] = &[
     (
         "Run work",
         &[
-            "submit", "apply", "wait", "cancel", "retry", "suspend", "resume", "update",
+            "submit", "apply", "resolve", "wait", "cancel", "retry", "suspend", "resume", "update",
             "forget",
         ],
     ),
