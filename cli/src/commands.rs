@@ -27,7 +27,7 @@ mod mode;
 mod namespaces;
 mod nodes;
 mod notify;
-mod optimization;
+pub(crate) mod optimization;
 mod outputs;
 mod provenance;
 mod queues;

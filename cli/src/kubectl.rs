@@ -9,13 +9,14 @@ use std::path::Path;
 use clap::FromArgMatches as _;
 
 use crate::commands::doctor::{self, Doctor};
+use crate::commands::optimization::Optimization;
 use crate::commands::training::Training;
 use crate::commands::{Args, Command, help};
 use crate::connection::{Connection, DEFAULT_AGENT};
 use crate::kubernetes::Kubectl;
 use crate::kubernetes::login::Login;
 use crate::kubernetes::tunnel::Tunnel;
-use crate::output::Failure;
+use crate::output::{self, Failure};
 
 const PROGRAM: &str = "kubectl-ringrift";
 /// The label of the agents' Service, and its annotations: the name of the Secret and, with self-service, those of the voters.
@@ -59,7 +60,8 @@ pub(crate) fn connect(words: Vec<OsString>) -> Result<(Args, Option<Access>), Fa
         flags.iter().position(|flag| flag.starts_with(INSTALLED_IN)).map(|at| flags.remove(at));
     let kubectl = Kubectl(flags);
     let own = words.iter().position(|word| word == "--").unwrap_or(words.len());
-    let names_object = words[..own].iter().any(|word| word.to_str().and_then(object).is_some());
+    let named = words[..own].iter().find_map(|word| object(word.to_str()?));
+    let named_object = named.map(|(kind, name, _)| format!("{kind}/{name}"));
     let words = words.into_iter().enumerate().map(|(at, word)| {
         let named = if at < own { word.to_str().and_then(object) } else { None };
         match named {
@@ -83,6 +85,14 @@ pub(crate) fn connect(words: Vec<OsString>) -> Result<(Args, Option<Access>), Fa
         }
         _ => {}
     }
+    if let Some((object, is_suspended)) = named_object.as_ref().zip(suspension(&args.command))
+        && let Err(failure) = set_suspend(&kubectl, object, is_suspended)
+    {
+        output::note(&format!(
+            "spec.suspend of {object} may undo this command: {}",
+            failure.message
+        ));
+    }
     if !args.command.needs_agent() || args.connection.agents != [DEFAULT_AGENT] {
         return Ok((args, None));
     }
@@ -95,13 +105,36 @@ pub(crate) fn connect(words: Vec<OsString>) -> Result<(Args, Option<Access>), Fa
     {
         *installation = doctor::check_installation(namespace, |words| kubectl.ask(words));
     }
-    let is_for_namespace = names_object && uploads_to_run(&args.command)
+    let is_for_namespace = named_object.is_some() && uploads_to_run(&args.command)
         || uploads_for_object(&args.command, &kubectl);
     let tunnel = open(&kubectl, namespace, is_for_namespace, &mut args.connection);
     if let (Err(failure), Command::Doctor(flags)) = (&tunnel, &args.command) {
         doctor::print_without_agents(flags, failure, args.json)?;
     }
     Ok((args, Some(tunnel?)))
+}
+
+/// Whether a command pauses its run or resumes it; `None` if it does neither.
+const fn suspension(command: &Command) -> Option<bool> {
+    match command {
+        Command::Suspend(_)
+        | Command::Training(Training::Pause { .. })
+        | Command::Optimization(Optimization::Pause(_)) => Some(true),
+        Command::Resume(_)
+        | Command::Training(Training::Resume { .. })
+        | Command::Optimization(Optimization::Resume(_)) => Some(false),
+        _ => None,
+    }
+}
+
+/// The controller makes a run follow its object, and replaces outdated pods before it resumes one.
+fn set_suspend(kubectl: &Kubectl, object: &str, is_suspended: bool) -> Result<(), Failure> {
+    let patch = format!(r#"--patch={{"spec":{{"suspend":{is_suspended}}}}}"#);
+    kubectl.ask(&["patch", object, "--type=merge", &patch])?;
+    if !is_suspended {
+        kubectl.ask(&["wait", object, "--for=condition=Suspended=false", "--timeout=30s"])?;
+    }
+    Ok(())
 }
 
 /// Pods read only the uploads of their own namespace, so an administrator must make these for it too.
