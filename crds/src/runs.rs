@@ -160,6 +160,13 @@ pub struct TournamentSpec(pub tournament::manifest::TournamentSpec);
     printcolumn(name = "Active", type_ = "integer", json_path = ".status.active"),
     printcolumn(name = "Reason", type_ = "string", json_path = ".status.reason"),
     printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp"),
+    printcolumn(name = "Queue", type_ = "string", json_path = ".spec.queueName", priority = 1),
+    printcolumn(
+        name = "Pool",
+        type_ = "string",
+        json_path = ".status.runnerPoolName",
+        priority = 1
+    ),
     printcolumn(name = "Run", type_ = "string", json_path = ".status.runId", priority = 1),
     printcolumn(name = "Message", type_ = "string", json_path = ".status.message", priority = 1)
 )]
@@ -188,6 +195,13 @@ pub struct OptimizationSpec(pub optimization::manifest::OptimizationSpec);
     printcolumn(name = "Active", type_ = "integer", json_path = ".status.active"),
     printcolumn(name = "Reason", type_ = "string", json_path = ".status.reason"),
     printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp"),
+    printcolumn(name = "Queue", type_ = "string", json_path = ".spec.queueName", priority = 1),
+    printcolumn(
+        name = "Pool",
+        type_ = "string",
+        json_path = ".status.runnerPoolName",
+        priority = 1
+    ),
     printcolumn(name = "Run", type_ = "string", json_path = ".status.runId", priority = 1),
     printcolumn(name = "Message", type_ = "string", json_path = ".status.message", priority = 1)
 )]

@@ -36,6 +36,14 @@ spec:
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date
+    - jsonPath: .spec.queueName
+      name: Queue
+      priority: 1
+      type: string
+    - jsonPath: .status.runnerPoolName
+      name: Pool
+      priority: 1
+      type: string
     - jsonPath: .status.runId
       name: Run
       priority: 1
@@ -848,7 +856,9 @@ spec:
                         nullable: true
                         type: integer
                       training:
-                        description: Its `status.runId`.
+                        description: |-
+                          The name of a Training object in this namespace, or its `status.runId`. With a name, this one waits until that has
+                          finished `generation`, or else its own `generations`.
                         maxLength: 253
                         minLength: 1
                         type: string

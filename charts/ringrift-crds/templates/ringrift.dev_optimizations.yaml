@@ -36,6 +36,14 @@ spec:
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date
+    - jsonPath: .spec.queueName
+      name: Queue
+      priority: 1
+      type: string
+    - jsonPath: .status.runnerPoolName
+      name: Pool
+      priority: 1
+      type: string
     - jsonPath: .status.runId
       name: Run
       priority: 1
