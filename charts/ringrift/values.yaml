@@ -15,7 +15,8 @@ runAsUser: auto
 image:
   # image.registry is put before the repository, such as a mirror; empty for none.
   registry: ""
-  # image.repository holds agent, controller, command line and game runner in one image.
+  # image.repository holds agent, controller, command line and game runner in one image. The default is not
+  # published; `make push REGISTRY=HOST/PROJECT` builds one.
   repository: ghcr.io/ringrift/ringrift
   # image.tag is the version; empty for the chart's appVersion.
   tag: ""
@@ -230,7 +231,7 @@ selfService:
 rbac:
   # rbac.create makes the roles that the controller needs, and nothing more.
   create: true
-  # rbac.readSources lets the controller get Secrets and ConfigMaps, of which it asks only for metadata. Without it, each
+  # rbac.readSources lets the controller get Secrets and ConfigMaps, of which it keeps only digests. Without it, each
   # new object replaces the pods that use one.
   readSources: true
   # rbac.aggregate adds RingRift's custom resources to the Kubernetes roles admin, edit and view. Only

@@ -66,6 +66,28 @@ async fn with_defaults(api: &ApiServer) -> Checked<()> {
 }
 
 #[tokio::test]
+async fn the_default_image_is_refused_at_once_unless_a_node_has_it() -> Checked<()> {
+    let api = ApiServer::start().await?;
+    let chart = chart("ringrift");
+    api.kubectl_with(
+        &["create", "--filename=-"],
+        Some("{apiVersion: v1, kind: Node, metadata: {name: one}}"),
+    )
+    .await?;
+    let install = async |values: &str| {
+        helm(&api, &["install", "ringrift", &chart, "--dry-run=server", values]).await
+    };
+    let refusal = install("--set=image.tag=").await.unwrap_err().to_string();
+    assert!(refusal.contains("is not published. Build one with `make push"), "{refusal}");
+    let image = refusal.split(' ').find(|word| word.starts_with("ghcr.io/")).ok_or("no image")?;
+    install(&format!("--set=image.tag={}", image.rsplit(':').next().ok_or("no tag")?)).await?;
+    install("--set=image.repository=lab/ringrift").await?;
+    let patch = format!("--patch={}", json!({ "status": { "images": [{ "names": [image] }] } }));
+    api.kubectl(&["patch", "node/one", "--subresource=status", &patch]).await?;
+    install("--set=image.tag=").await.map(drop)
+}
+
+#[tokio::test]
 async fn one_command_installs_the_crds_and_a_secret_that_lasts() -> Checked<()> {
     let api = ApiServer::start().await?;
     let chart = chart("ringrift");
