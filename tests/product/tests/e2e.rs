@@ -8,6 +8,7 @@
 mod day_two;
 mod faults;
 mod first_day;
+mod git;
 mod gitops;
 mod gpus;
 mod lab;
@@ -91,10 +92,24 @@ mod beyond_ci {
         Lab::run(None, |lab| {
             first_day::install(lab)?;
             pods::a_new_job_gets_the_new_image_and_secret(lab)?;
+            pods::a_job_gets_the_values_that_all_containers_of_a_new_pod_would(lab)?;
+            pods::a_killed_task_leaves_no_shared_memory(lab)?;
+            pods::a_failed_init_container_is_named_with_its_last_lines(lab)?;
             pods::a_warm_pod_stays_until_its_secret_changes(lab)?;
             pods::lines_reach_the_log_while_a_task_runs(lab)?;
             pods::the_status_follows_an_edit_and_mistakes_are_named(lab)?;
             pods::pods_take_the_settings_of_the_platform(lab)
+        })
+        .unwrap();
+    }
+
+    #[test]
+    fn pools_run_objects_from_git() {
+        Lab::run(Some("kubectl"), |lab| {
+            first_day::install(lab)?;
+            git::resolved_manifests_have_no_diff_and_keep_their_uploads(lab)?;
+            git::the_plugin_suspends_the_object(lab)?;
+            git::the_cron_job_of_the_guide_runs_a_gauntlet_each_time(lab)
         })
         .unwrap();
     }
@@ -166,6 +181,12 @@ mod beyond_ci {
     #[test]
     fn day_two_has_an_upgrade_and_its_way_back() {
         Lab::run(Some(day_two::LAST_RELEASE), day_two::an_upgrade_and_back_under_load_with_helm_3)
+            .unwrap();
+    }
+
+    #[test]
+    fn day_two_has_a_tenant_whose_data_follows_its_namespace() {
+        Lab::run(Some(day_two::LAST_RELEASE), day_two::a_tenant_keeps_its_data_through_an_upgrade)
             .unwrap();
     }
 

@@ -8,7 +8,7 @@ use crate::e2e::lab::{Checked, IMAGE, LIMIT, Lab};
 pub(crate) const LAST_RELEASE: &str = include_str!("../../../previous").trim_ascii();
 pub(crate) const FORMAT_9: &str = "ef9f38eaec1ac6ea7dcff3a01f13452b6e62cca5";
 /// The chart of an earlier release, and its image from `tests/scripts/image/build-for-day-two`.
-const PREVIOUS: &str = "\"$STATE/previous/charts/ringrift\" --values \"$STATE/previous/tests/cluster/values.yaml\" --set image.tag=previous";
+const PREVIOUS: &str = "\"$STATE/previous/charts/ringrift\" --values \"$STATE/previous/values.yaml\" --set image.tag=previous";
 const PRESENT: &str = "charts/ringrift --values tests/scripts/cluster/values.yaml";
 pub(crate) const RELEASE: &str = "--namespace ringrift --wait --timeout 240s";
 /// Asks the first voter for the path that follows.
@@ -18,7 +18,8 @@ const ASK: &str = "curl --silent --fail --retry 20 --retry-all-errors --retry-de
 /// Installs a release with its own token and the separate chart of CRDs. Returns the verdict of its example.
 fn install_release(lab: &Lab, commit: &str) -> Checked<Value> {
     lab.shell(&format!(
-        "mkdir $STATE/previous; git archive {commit} charts examples tests/cluster | tar --extract --directory $STATE/previous
+        "mkdir $STATE/previous; git archive {commit} charts examples | tar --extract --directory $STATE/previous
+         git show {commit}:$(git ls-tree -r --name-only {commit} tests | grep cluster/values.yaml) >$STATE/previous/values.yaml
          helm3 install ringrift-crds $STATE/previous/charts/ringrift-crds
          helm3 install ringrift {PREVIOUS} {RELEASE} --create-namespace
          anna apply --filename $STATE/previous/examples/gauntlet.yaml"
@@ -47,6 +48,57 @@ pub(crate) fn an_upgrade_from_format_9(lab: &Lab) -> Checked<()> {
     lab.shell("anna apply --filename examples/job.yaml --output name")
         .and_then(|name| lab.complete(name.trim()))?;
     lab.shell("helm3 test ringrift --namespace ringrift").map(drop)
+}
+
+/// It takes the ten minutes after which the format is raised.
+pub(crate) fn a_tenant_keeps_its_data_through_an_upgrade(lab: &Lab) -> Checked<()> {
+    install_release(lab, LAST_RELEASE)?;
+    let create = |user: &str| {
+        lab.shell(&format!(
+            "kubectl create namespace team; kubectl create rolebinding {user} --namespace team --clusterrole edit --user {user}"
+        ))
+    };
+    create("first")?;
+    lab.shell(&format!(
+        "helm3 upgrade ringrift {PREVIOUS} {RELEASE} --set selfService.enabled=true"
+    ))?;
+    lab.wait_for_none("kubectl ringrift -n team --as first ls >/dev/null")?;
+    lab.show(&format!(
+        r#"mkdir $STATE/code; echo 'echo "{{\"loss\": 7}}"' >$STATE/code/private.sh
+        kubectl ringrift -n team --as first submit --wait --run-id old --image {IMAGE} --upload $STATE/code -- sh private.sh"#
+    ))?;
+    let read = |field: &str| {
+        lab.shell(&format!("kubectl get rrj/old --namespace team --output jsonpath={{.{field}}}"))
+    };
+    let run = read("status.runId")?;
+    let code = read("spec.template.upload")?;
+    let seen_by = |user: &str| {
+        lab.show(&format!(
+            "as() {{ kubectl ringrift -n team --as {user} \"$@\"; }}
+             runs=$(as ls --all --json)
+             if [[ $runs = *{run}* ]]; then echo -n run,; fi
+             if as results {run} --json | grep loss >/dev/null; then echo -n results,; fi
+             if as data get {code} $(mktemp --directory --tmpdir=$STATE)/code >/dev/null; then echo -n code; fi"
+        ))
+    };
+    lab.show(&upgrade())?;
+    assert_eq!(seen_by("first")?, "run,results,code");
+    lab.show(
+        "for _ in $(seq 80); do kubectl ringrift namespaces | grep team && break; sleep 10; done",
+    )?;
+    let uid = lab.shell("kubectl get namespace team --output jsonpath={.metadata.uid}")?;
+    assert!(lab.show("kubectl ringrift namespaces")?.contains(&uid));
+    assert_eq!(seen_by("first")?, "run,results,code");
+
+    lab.shell("kubectl delete namespace team")?;
+    create("second")?;
+    assert_eq!(seen_by("second")?, "");
+    lab.show(&format!(
+        "kubectl ringrift namespaces; kubectl ringrift namespaces hand-over team:{}",
+        &uid[..8]
+    ))?;
+    assert_eq!(seen_by("second")?, "run,results,code");
+    lab.show(&format!("kubectl ringrift -n team --as second submit --wait --image {IMAGE} -- cat ringrift-data:{code}/private.sh")).map(drop)
 }
 
 /// Each task of the load has one attempt.

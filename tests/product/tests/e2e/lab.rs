@@ -143,9 +143,10 @@ impl Lab {
         tools.iter().try_for_each(add)
     }
 
-    /// The block of YAML with this beginning on the page for administrators.
+    /// The block of YAML with this beginning on the page for administrators, or on that for users.
     pub(crate) fn yaml_on_the_page(&self, beginning: &str) -> Checked<String> {
-        let page = std::fs::read_to_string(self.root.join("docs/operations/kubernetes.md"))?;
+        let read = |page| std::fs::read_to_string(self.root.join(page));
+        let page = read("docs/operations/kubernetes.md")? + &read("docs/guides/kubernetes.md")?;
         let mut blocks = page.split("```").filter_map(|block| block.strip_prefix("yaml\n"));
         let block = blocks.find(|block| block.starts_with(beginning));
         Ok(block.ok_or(format!("no block of the page begins with `{beginning}`"))?.to_owned())

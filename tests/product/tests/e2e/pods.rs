@@ -7,8 +7,7 @@ use crate::e2e::lab::{APP, Checked, IMAGE, LIMIT, Lab};
 
 fn set_key(lab: &Lab, value: &str) -> Checked<Value> {
     let secret = json!({ "apiVersion": "v1", "kind": "Secret", "metadata": { "name": "tracker" }, "stringData": { "key": value } });
-    // The times of a change and of a start have whole seconds.
-    lab.shell(&format!("echo '{secret}' | anna apply --server-side --filename -; sleep 1"))?;
+    lab.shell(&format!("echo '{secret}' | anna apply --server-side --filename -"))?;
     Ok(
         json!([{ "name": "KEY", "valueFrom": { "secretKeyRef": { "name": "tracker", "key": "key" } } }]),
     )
@@ -37,6 +36,142 @@ pub(crate) fn a_new_job_gets_the_new_image_and_secret(lab: &Lab) -> Checked<()> 
         );
     }
     Ok(())
+}
+
+fn apply_template(lab: &Lab, name: &str, pod: &Value) -> Checked<()> {
+    let template = json!({ "apiVersion": "v1", "kind": "PodTemplate", "metadata": { "name": name }, "template": { "spec": pod } });
+    lab.shell(&format!("anna apply --server-side --filename - <<'END'\n{template}\nEND")).map(drop)
+}
+
+/// An init container that the profile `restricted` admits.
+fn fetch(script: &str) -> Value {
+    json!({
+        "name": "fetch", "image": IMAGE, "command": ["sh", "-c", script],
+        "securityContext": { "allowPrivilegeEscalation": false, "capabilities": { "drop": ["ALL"] } },
+    })
+}
+
+pub(crate) fn a_job_gets_the_values_that_all_containers_of_a_new_pod_would(
+    lab: &Lab,
+) -> Checked<()> {
+    lab.shell(
+        "anna create configmap dataset --from-literal VERSION=v1
+         anna create secret generic keys --from-literal OLD=old --from-literal KEY=one",
+    )?;
+    let mounts = json!([{ "name": "data", "mountPath": "/data" }]);
+    let mut init = fetch("echo $VERSION >/data/version");
+    init["envFrom"] = json!([{ "configMapRef": { "name": "dataset" } }]);
+    init["volumeMounts"] = mounts.clone();
+    let runner = json!({ "name": "runner", "image": "unused", "volumeMounts": mounts, "envFrom": [{ "secretRef": { "name": "keys" } }] });
+    let mut pod = json!({ "initContainers": [init], "containers": [runner], "volumes": [{ "name": "data", "emptyDir": {} }] });
+    apply_template(lab, "values", &pod)?;
+    lab.apply(
+        "RunnerPool",
+        "values",
+        &json!({ "image": IMAGE, "podTemplateName": "values", "runners": { "max": 1 } }),
+    )?;
+    let show = "echo $(cat /data/version) ${OLD:-unset} $KEY ${MORE:-none} $HOSTNAME";
+    let mut last_pod = String::new();
+    let mut expect = |job: &str, values: &str, is_new_pod: bool| -> Checked<()> {
+        let output = output_of(lab, job)?;
+        // If the pod has gone already, a note comes first.
+        let last_line = output.lines().last().unwrap_or_default();
+        let (seen, pod) = last_line.rsplit_once(' ').ok_or("no output")?;
+        assert_eq!((seen, pod != last_pod), (values, is_new_pod), "{job}");
+        last_pod = pod.to_owned();
+        Ok(())
+    };
+    let restart = "kubectl rollout restart --namespace ringrift deployment/ringrift-controller
+         kubectl rollout status --namespace ringrift deployment/ringrift-controller";
+    for (job, change, values, is_new_pod) in [
+        ("first", "", "v1 old one none", true),
+        (
+            "annotated",
+            "anna annotate secret/keys configmap/dataset refreshed=now",
+            "v1 old one none",
+            false,
+        ),
+        ("restarted", restart, "v1 old one none", false),
+        (
+            "init",
+            r#"anna patch configmap dataset --patch '{"data": {"VERSION": "v2"}}'"#,
+            "v2 old one none",
+            true,
+        ),
+        ("again", "", "v2 old one none", false),
+        (
+            "removed",
+            r#"anna patch secret keys --patch '{"data": {"OLD": null}}'"#,
+            "v2 unset one none",
+            true,
+        ),
+    ] {
+        lab.shell(change)?;
+        lab.job(job, "values", &["sh", "-c", show], 1)?;
+        expect(job, values, is_new_pod)?;
+    }
+    pod["containers"][0]["env"] = json!([{ "name": "MORE", "value": "more" }]);
+    apply_template(lab, "values", &pod)?;
+    lab.job("template", "values", &["sh", "-c", show], 1)?;
+    expect("template", "v2 unset one more", true)?;
+
+    // The first is suspended before its submission, and the second after it.
+    let suspend = |job: &str, is_suspended: bool| {
+        lab.shell(&format!(
+            r#"anna patch rrj/{job} --type merge --patch '{{"spec": {{"suspend": {is_suspended}}}}}'
+            anna wait --for condition=Suspended={is_suspended} rrj/{job} --timeout 120s"#
+        ))
+    };
+    let mut spec = json!({ "runnerPoolName": "values", "template": { "command": ["sh", "-c", show] }, "suspend": true });
+    lab.apply("Job", "held", &spec)?;
+    lab.job("blocker", "values", &["sleep", "3600"], 1)?;
+    lab.wait("rrj/blocker", LIMIT, |status| status["active"] == 1)?;
+    spec["suspend"] = false.into();
+    lab.apply("Job", "paused", &spec)?;
+    lab.wait("rrj/paused", LIMIT, |status| status["startTime"].is_string())?;
+    suspend("paused", true)?;
+    lab.shell("anna delete rrj/blocker")?;
+    for job in ["held", "paused"] {
+        lab.shell(&format!(
+            r#"anna patch secret keys --patch '{{"stringData": {{"KEY": "{job}"}}}}'"#
+        ))?;
+        suspend(job, false)?;
+        expect(job, &format!("v2 unset {job} more"), true)?;
+    }
+    lab.shell("anna delete rrp/values").map(drop)
+}
+
+pub(crate) fn a_killed_task_leaves_no_shared_memory(lab: &Lab) -> Checked<()> {
+    lab.warm_pool("shared", 1, 1)?;
+    let command = ["sh", "-c", "echo batch >/dev/shm/torch_1 && sleep 3600"];
+    lab.apply("Job", "killed", &json!({ "runnerPoolName": "shared", "taskTimeoutSeconds": 2, "maxAttempts": 1, "template": { "command": command } }))?;
+    assert!(
+        lab.wait("rrj/killed", LIMIT, |status| status["state"] == "Failed")?
+            .to_string()
+            .contains("did not end within")
+    );
+    lab.job("next", "shared", &["sh", "-c", "echo /dev/shm/*"], 1)?;
+    assert_eq!(output_of(lab, "next")?, "/dev/shm/*\n");
+    lab.shell("anna delete rrp/shared").map(drop)
+}
+
+pub(crate) fn a_failed_init_container_is_named_with_its_last_lines(lab: &Lab) -> Checked<()> {
+    let init = fetch("echo fetching; echo no such dataset >&2; exit 3");
+    apply_template(
+        lab,
+        "broken",
+        &json!({ "initContainers": [init], "containers": [{ "name": "runner", "image": "unused" }] }),
+    )?;
+    lab.apply("RunnerPool", "broken", &json!({ "image": IMAGE, "podTemplateName": "broken" }))?;
+    lab.job("stuck", "broken", &["true"], 1)?;
+    let message =
+        lab.trouble("stuck", "RunnerCannotStart", "the container fetch of the pod")?["message"]
+            .to_string();
+    assert!(
+        ["status 3", "fetching", "no such dataset"].iter().all(|words| message.contains(words)),
+        "{message}"
+    );
+    lab.shell("anna delete rrj/stuck rrp/broken").map(drop)
 }
 
 pub(crate) fn a_warm_pod_stays_until_its_secret_changes(lab: &Lab) -> Checked<()> {
