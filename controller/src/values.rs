@@ -19,21 +19,22 @@ struct Contents {
     binary_data: BTreeMap<String, String>,
 }
 
-/// The digests of sources of one namespace; `None` for one that could not be read.
+/// The digests of sources of one namespace; `None` for one that the controller may not read.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Values(BTreeMap<Source, Option<String>>);
 
 impl Values {
-    /// Reads these sources again.
+    /// Reads these sources again. After a fault that may pass, the rest keep their last readings.
     pub(crate) async fn read(
         &mut self,
         namespace: &str,
         sources: BTreeSet<&Source>,
         context: &Context,
-    ) {
+    ) -> Result<(), ServerError> {
         for source in sources {
-            self.0.insert(source.clone(), digest(namespace, source, context).await);
+            self.0.insert(source.clone(), digest(namespace, source, context).await?);
         }
+        Ok(())
     }
 
     /// One digest of these sources; `None` unless all of them were read. It stands on pods, so it has a secret key: viewers could
@@ -47,21 +48,26 @@ impl Values {
     }
 }
 
-async fn digest(namespace: &str, source: &Source, context: &Context) -> Option<String> {
+async fn digest(
+    namespace: &str,
+    source: &Source,
+    context: &Context,
+) -> Result<Option<String>, ServerError> {
     let text = match source {
         Source::Secret(name) => server::text_of::<Secret>(&context.kube, namespace, name).await,
         Source::ConfigMap(name) => {
             server::text_of::<ConfigMap>(&context.kube, namespace, name).await
         }
     };
-    let contents: Option<Contents> = match text {
-        Ok(text) => Some(serde_json::from_str(&text).ok()?),
+    let contents: Option<Option<Contents>> = match text {
+        Ok(text) => serde_json::from_str(&text).ok(),
         // A pod starts without an optional one.
-        Err(ServerError::Api(kube::Error::Api(status))) if status.is_not_found() => None,
+        Err(ServerError::Api(kube::Error::Api(status))) if status.is_not_found() => Some(None),
+        Err(error) if error.refusal().is_none() => return Err(error),
         Err(error) => {
             debug!(namespace, ?source, %error, "cannot read the values of a pod");
-            return None;
+            None
         }
     };
-    Some(hex::encode(digest_of(json!(contents).to_string().as_bytes())))
+    Ok(contents.map(|contents| hex::encode(digest_of(json!(contents).to_string().as_bytes()))))
 }

@@ -33,9 +33,10 @@ impl Recorder {
         sources: &BTreeSet<Source>,
         context: &Context,
     ) {
-        self.values
-            .read(namespace_of(&sight.pool.metadata), sources.iter().collect(), context)
-            .await;
+        let namespace = namespace_of(&sight.pool.metadata);
+        if let Err(error) = self.values.read(namespace, sources.iter().collect(), context).await {
+            debug!(namespace, %error, "cannot read the values of new pods");
+        }
     }
 
     /// Annotates the pods that have appeared, or have started a container.
@@ -51,7 +52,12 @@ impl Recorder {
         }
         let earlier = self.values.clone();
         let sources = due.iter().flat_map(|pod| &pod.origin.sources).collect();
-        self.values.read(namespace_of(&sight.pool.metadata), sources, context).await;
+        let namespace = namespace_of(&sight.pool.metadata);
+        if let Err(error) = self.values.read(namespace, sources, context).await {
+            debug!(namespace, %error, "cannot read the values of pods; the next look tries again");
+            self.values = earlier;
+            return;
+        }
         let pods = server::beside::<SeenPod>(&context.kube, &sight.pool.metadata);
         for pod in due {
             let sources = &pod.origin.sources;

@@ -39,7 +39,7 @@ pub(super) async fn stale_runners(
         let mut values = Values::default();
         values
             .read(namespace, runners.values().flat_map(|origin| &origin.sources).collect(), context)
-            .await;
+            .await?;
         stale.extend(
             runners.into_iter().filter(|(_, origin)| {
                 origin.is_stale(since, values.digest(&origin.sources, context))
