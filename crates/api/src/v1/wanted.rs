@@ -55,9 +55,9 @@ pub(crate) async fn replace(
             want(batch, is_wanted).await?;
         }
     }
-    if !list.blobs.is_empty()
-        && list.renewed.after(RENEWAL_PERIOD) < requests.replica()?.next_moment()
-    {
+    let now = requests.replica()?.next_moment();
+    let is_due = !list.blobs.is_empty() && list.renewed.after(RENEWAL_PERIOD) < now;
+    if is_due || catalog.wanted().values().any(|list| list.has_expired(now)) {
         want(&[], true).await?;
     }
     Ok(Json(Digests { blobs: added }))

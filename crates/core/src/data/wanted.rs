@@ -20,6 +20,14 @@ pub struct WantedList {
     pub blobs: BlobSet,
 }
 
+impl WantedList {
+    /// Whether the next change of any list drops it.
+    #[must_use]
+    pub fn has_expired(&self, now: Moment) -> bool {
+        self.renewed.after(WANTED_LIFE) <= now
+    }
+}
+
 impl Catalog {
     /// The lists that are not empty.
     #[must_use]
@@ -45,7 +53,6 @@ impl Catalog {
             }
         }
         self.wanted.insert(owner.clone(), list);
-        self.wanted
-            .retain(|_, list| !list.blobs.is_empty() && now < list.renewed.after(WANTED_LIFE));
+        self.wanted.retain(|_, list| !list.blobs.is_empty() && !list.has_expired(now));
     }
 }
