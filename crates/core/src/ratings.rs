@@ -57,6 +57,9 @@ pub struct RatedPlayer {
     pub(crate) identity: Option<u64>,
 }
 
+/// The conditions of a pool that an import has made. People choose the names of those.
+pub(crate) const IMPORTED: &str = "imported games";
+
 /// The results of one game under equal conditions.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RatingPool {

@@ -15,7 +15,8 @@ use crate::event::Event;
 use crate::id::RunId;
 use crate::limits;
 use crate::ratings::{
-    Counted, POOLS_MAX, RECORDS_MAX, ROWS_MAX, RatingPool, RatingsChange, fingerprint, pool_of,
+    Counted, IMPORTED, POOLS_MAX, RECORDS_MAX, ROWS_MAX, RatingPool, RatingsChange, fingerprint,
+    pool_of,
 };
 use crate::run::Run;
 use crate::run::repeats::RepeatFilter;
@@ -73,7 +74,7 @@ impl Machine {
             }
             Some(())
         };
-        self.add_to_pool(name.clone(), "imported games".into(), None, import)
+        self.add_to_pool(name.clone(), IMPORTED.into(), None, import)
             .map_err(|problem| invalid("pool", problem))?;
         Ok(Reply::Done)
     }

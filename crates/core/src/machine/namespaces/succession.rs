@@ -13,6 +13,7 @@ use crate::machine::{Machine, invalid};
 use crate::namespace::{self, Namespace, NamespaceChange, Namespaces, Remains, Sighting};
 use crate::optimization::OptimizationChange;
 use crate::queue::pool;
+use crate::ratings::{IMPORTED, RatingPool};
 use crate::training::{TrainingChange, TrainingState};
 
 const FIELD: &str = "namespace";
@@ -43,7 +44,7 @@ impl Machine {
         }
         let loops = self.facts.trainings.keys().chain(self.facts.optimizations.keys());
         scopes.extend(loops.filter_map(|id| self.scope_of(id)));
-        scopes.extend(self.facts.ratings.keys().filter_map(scope_of_ratings));
+        scopes.extend(self.facts.ratings.iter().filter_map(scope_of_ratings));
         scopes.retain(|scope| namespace::is_current(scope) && namespaces.uid(scope).is_none());
         scopes
     }
@@ -212,14 +213,15 @@ impl Machine {
     }
 
     fn ratings_in(&self, scope: &QueueName) -> Vec<RunId> {
-        let names = self.facts.ratings.keys();
-        names.filter(|name| scope_of_ratings(name).as_ref() == Some(scope)).cloned().collect()
+        let pools = self.facts.ratings.iter();
+        let own = pools.filter(|pool| scope_of_ratings(*pool).as_ref() == Some(scope));
+        own.map(|(name, _)| name.clone()).collect()
     }
 
     /// The deleted namespaces that have data, each with the number of its runs and loops.
     fn deleted_with_data(&self) -> BTreeMap<QueueName, usize> {
         let Namespaces { current: _, deleted, deleted_runs } = self.namespaces();
-        let of_ratings = self.facts.ratings.keys().filter_map(scope_of_ratings);
+        let of_ratings = self.facts.ratings.iter().filter_map(scope_of_ratings);
         let scopes = self.catalog().scopes().cloned().chain(of_ratings);
         let mut all = BTreeMap::from_iter(scopes.map(|scope| (scope, 0)));
         for (id, scope) in deleted_runs {
@@ -233,10 +235,7 @@ impl Machine {
 }
 
 /// The pool `lab:chess-1f0c9a61` has the tournaments of `namespace:lab`.
-fn scope_of_ratings(name: &RunId) -> Option<QueueName> {
-    let (namespace, games) = name.as_str().rsplit_once(':')?;
-    // People choose the names of imported pools, perhaps with a colon.
-    let (_, conditions) = games.rsplit_once('-')?;
-    let is_generated = conditions.len() == 8 && u32::from_str_radix(conditions, 16).is_ok();
-    pool::scope_by_id(namespace).filter(|_| is_generated)
+fn scope_of_ratings((name, ratings): (&RunId, &Arc<RatingPool>)) -> Option<QueueName> {
+    let (namespace, _games) = name.as_str().rsplit_once(':')?;
+    pool::scope_by_id(namespace).filter(|_| ratings.conditions != IMPORTED)
 }

@@ -254,3 +254,14 @@ fn a_run_gets_no_pairs_while_its_games_cannot_be_stored() {
     run.ledger.games.pack(crate::data::BlobId([1; 32]), packed);
     assert_eq!(crate::plan::plan(&run, 8).unwrap().enqueue.len(), 8);
 }
+
+#[test]
+fn an_imported_pool_belongs_to_no_namespace_whatever_its_name() {
+    let mut bench = Bench::with_nodes(&[]);
+    let rows = vec![(["a", "b"].map(String::from), Counted::Pairs([1; 5]))];
+    let change = RatingsChange::Import { source: None, rows };
+    bench
+        .apply(Command::ChangeRatings { pool: "club:blitz-20260101".parse().unwrap(), change })
+        .unwrap();
+    assert_eq!(bench.machine.unrecorded_namespaces(), [].into());
+}
