@@ -75,6 +75,7 @@ pub(crate) async fn confirm(
         Err(error) if are_older(&error) => return Ok(()),
         known => known?.uid,
     };
+    let read_at = context.clock.wall().as_second().unsigned_abs();
     let namespaces = Api::<server::Metadata<Namespace>>::all(context.kube.clone());
     let found = in_time(namespaces.get_opt(name))
         .await?
@@ -85,8 +86,13 @@ pub(crate) async fn confirm(
     }
     let is_gone = known_uid.is_some() && known_uid != found.uid;
     let created = found.creation_timestamp.map_or(0, |time| time.0.as_second());
-    let report =
-        NamespaceReport { known_uid, uid: found.uid, created_at: created.unsigned_abs(), accounts };
+    let report = NamespaceReport {
+        known_uid,
+        uid: found.uid,
+        created_at: created.unsigned_abs(),
+        read_at,
+        accounts,
+    };
     match context.agents.put::<_, NamespaceUid>(&path, &report).await {
         Err(error) if are_older(&error) => {}
         Err(error) => return Err(error.into()),

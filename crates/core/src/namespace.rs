@@ -26,6 +26,8 @@ pub struct Sighting {
     pub uid: String,
     /// Its creation in Unix seconds, by the clock that also dates its tokens.
     pub created: u64,
+    /// The Unix seconds just before the controller read it.
+    pub read: u64,
     /// The UIDs of service accounts whose tokens were shown before the controller read it.
     pub accounts: Vec<String>,
 }
@@ -51,13 +53,20 @@ pub enum NamespaceChange {
 pub(crate) struct Namespace {
     pub(crate) uid: String,
     created: u64,
+    /// Its first [`Sighting::read`].
+    first_read: u64,
     /// The fingerprints of [`Sighting::accounts`], the oldest first.
     accounts: VecDeque<u64>,
 }
 
 impl Namespace {
     pub(crate) fn new(found: &Sighting) -> Self {
-        Self { uid: found.uid.clone(), created: found.created, accounts: VecDeque::new() }
+        Self {
+            uid: found.uid.clone(),
+            created: found.created,
+            first_read: found.read,
+            accounts: VecDeque::new(),
+        }
     }
 
     pub(crate) fn add_account(&mut self, uid: &str) {
@@ -107,12 +116,13 @@ impl Namespaces {
 
     /// Judges a token of this scope by the UID of its service account and by its time in Unix seconds.
     ///
-    /// The controller has read the namespace after it was told of each recorded account, so none is of a later namespace. The time
-    /// rules out those of earlier ones.
+    /// The controller has read the namespace after it was told of each recorded account, so none is of a later namespace. Nor is a
+    /// token from before its first reading, so the pods that ran before it go on. Its creation rules out tokens of earlier ones.
     #[must_use]
     pub fn origin_of(&self, scope: &QueueName, account_uid: &str, issued: u64) -> TokenOrigin {
         match self.current.get(scope) {
             Some(known) if issued < known.created => TokenOrigin::Deleted,
+            Some(known) if issued < known.first_read => TokenOrigin::Current,
             Some(known) if !known.accounts.contains(&fingerprint(&account_uid)) => {
                 TokenOrigin::Unconfirmed
             }

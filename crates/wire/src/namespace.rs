@@ -47,6 +47,9 @@ pub struct NamespaceReport {
     /// Its creation in Unix seconds.
     #[serde(default)]
     pub created_at: u64,
+    /// The Unix seconds just before the controller read it.
+    #[serde(default)]
+    pub read_at: u64,
     /// The UIDs of the service accounts that the agents had asked about before the controller read it.
     #[serde(default)]
     pub accounts: Vec<String>,

@@ -103,13 +103,14 @@ pub(crate) async fn get(
 pub(crate) async fn report(
     State(requests): State<Arc<Requests>>,
     Path(namespace): Path<String>,
-    JsonBody(NamespaceReport { known_uid, uid, created_at, accounts }): JsonBody<NamespaceReport>,
+    JsonBody(report): JsonBody<NamespaceReport>,
 ) -> Answer<NamespaceUid> {
+    let NamespaceReport { known_uid, uid, created_at, read_at, accounts } = report;
     let scope = scope_of(&namespace)?;
     if uid.as_ref().is_some_and(|uid| uid.len() > limits::NAME_BYTES_MAX) {
         return Err(Failure::invalid("uid", format!("may have {} bytes", limits::NAME_BYTES_MAX)));
     }
-    let found = uid.map(|uid| Sighting { uid, created: created_at, accounts });
+    let found = uid.map(|uid| Sighting { uid, created: created_at, read: read_at, accounts });
     let change = NamespaceChange::Observe { known_uid, found };
     requests.commit(Command::ChangeNamespace { scope: scope.clone(), change }).await?;
     uid_of(&requests, &scope).await

@@ -74,6 +74,7 @@ fn namespaces(machine: &Machine, model: &Model) {
         for (account, issued) in [("a", 0), ("a", 9), ("b", 1), ("b", 9)] {
             let origin = match current {
                 Some((_, found)) if issued < found.created => TokenOrigin::Deleted,
+                Some((_, found)) if issued < found.read => TokenOrigin::Current,
                 Some((_, found)) if found.accounts.iter().all(|uid| uid != account) => {
                     TokenOrigin::Unconfirmed
                 }

@@ -80,8 +80,12 @@ impl Story {
         }));
         let mut known_uid = None;
         for uid in ["u1", "u2", "u3", "u4"] {
-            let found =
-                Sighting { uid: uid.to_owned(), created: 7, accounts: vec!["account".to_owned()] };
+            let found = Sighting {
+                uid: uid.to_owned(),
+                created: 7,
+                read: 8,
+                accounts: vec!["account".to_owned()],
+            };
             let change = NamespaceChange::Observe {
                 known_uid: known_uid.replace(uid.to_owned()),
                 found: Some(found),

@@ -42,6 +42,7 @@ impl Dice<'_> {
                 let found = Sighting {
                     uid: self.name(&["u1", "u2"]),
                     created: self.below(3),
+                    read: self.below(4),
                     accounts: vec![self.name(&["a", "b"])],
                 };
                 let change = NamespaceChange::Observe {

@@ -58,7 +58,8 @@ fn the_training_of_a_deleted_namespace_pauses_until_it_is_handed_over_or_purged(
         };
         assert_eq!(world.bench.machine.unrecorded_namespaces(), [scope("lab")].into());
         for (known_uid, uid, visible) in [(None, "old", 3), (Some("old"), "new", 0)] {
-            let found = Some(Sighting { uid: uid.into(), created: 0, accounts: Vec::new() });
+            let found =
+                Some(Sighting { uid: uid.into(), created: 0, read: 0, accounts: Vec::new() });
             let change = NamespaceChange::Observe { known_uid: known_uid.map(String::from), found };
             world.bench.apply(Command::ChangeNamespace { scope: scope("lab"), change }).unwrap();
             assert_eq!(seen(&world), visible);
