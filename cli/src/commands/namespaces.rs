@@ -45,7 +45,13 @@ pub(crate) async fn run(
         let outcome = match command {
             NamespacesCommand::HandOver(_) => {
                 all = client.post(&format!("/namespaces/{id}/hand_over"), &()).await?;
-                format!("the data of {id} belongs to the namespace {name}")
+                let is_left = all.deleted.iter().any(|deleted| deleted.id == *id);
+                let rest =
+                    ", except the ratings of games for which it has its own; `purge` deletes those";
+                format!(
+                    "the data of {id} belongs to the namespace {name}{}",
+                    if is_left { rest } else { "" }
+                )
             }
             NamespacesCommand::Purge(_) => {
                 all = client.delete(&format!("/namespaces/{id}"), &()).await?;

@@ -87,7 +87,7 @@ pub enum TokenOrigin {
     Current,
     /// An earlier one.
     Deleted,
-    /// Perhaps a later one, which the controller has yet to report.
+    /// Perhaps another one, which the controller has yet to read.
     Unconfirmed,
 }
 
@@ -96,7 +96,7 @@ pub enum TokenOrigin {
 pub struct Namespaces {
     /// By scope, like the next.
     pub(crate) current: BTreeMap<QueueName, Namespace>,
-    /// The time at which each was found gone. Some may have no data left.
+    /// The time at which each was found gone. Some have no data left, and stay only while their tokens may last.
     pub(crate) deleted: BTreeMap<QueueName, Moment>,
     /// The runs, Trainings and Optimizations of deleted namespaces. Some may have been forgotten.
     pub(crate) deleted_runs: BTreeMap<RunId, QueueName>,
@@ -126,8 +126,14 @@ impl Namespaces {
             Some(known) if !known.accounts.contains(&fingerprint(&account_uid)) => {
                 TokenOrigin::Unconfirmed
             }
+            None if self.was_deleted(scope) => TokenOrigin::Unconfirmed,
             Some(_) | None => TokenOrigin::Current,
         }
+    }
+
+    fn was_deleted(&self, scope: &QueueName) -> bool {
+        let mut ids = self.deleted.keys().filter_map(|id| id.as_str().rsplit_once(':'));
+        ids.any(|(name, _uid)| name == scope.as_str())
     }
 }
 

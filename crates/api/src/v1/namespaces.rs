@@ -1,7 +1,7 @@
 //! The UIDs of namespaces, and the data of deleted ones.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use axum::Json;
 use axum::extract::{Path, State};
@@ -23,14 +23,26 @@ use crate::middleware::reply::Answer;
 /// The accounts of one namespace that one round of the controller confirms. The others ask again.
 const ACCOUNTS_ASKED_MAX: usize = 32;
 
-/// On the leader: the service accounts whose tokens wait for the controller, by namespace. All of these have a recorded UID.
+/// On the leader: the service accounts whose tokens wait for the controller, by namespace.
 #[derive(Debug, Default)]
 pub(crate) struct UnconfirmedAccounts(Mutex<BTreeMap<String, BTreeSet<String>>>);
 
 impl UnconfirmedAccounts {
+    fn lock(&self) -> MutexGuard<'_, BTreeMap<String, BTreeSet<String>>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn add(&self, namespace: &str, account: &str) {
+        let mut all = self.lock();
+        let accounts = all.entry(namespace.to_owned()).or_default();
+        if accounts.len() < ACCOUNTS_ASKED_MAX {
+            accounts.insert(account.to_owned());
+        }
+    }
+
     /// Returns the namespaces that the controller must read, each with its accounts.
     pub(super) fn take(&self, machine: &Machine) -> BTreeMap<String, BTreeSet<String>> {
-        let mut all = std::mem::take(&mut *self.0.lock().unwrap_or_else(PoisonError::into_inner));
+        let mut all = std::mem::take(&mut *self.lock());
         if machine.format() >= FORMAT_12 {
             for scope in machine.unrecorded_namespaces() {
                 all.entry(name_of(&scope)).or_default();
@@ -162,12 +174,6 @@ pub(crate) async fn ask(
     Path((namespace, account)): Path<(String, String)>,
 ) -> Answer<NamespaceUid> {
     let known = uid_of(&app.requests, &scope_of(&namespace)?).await?;
-    if known.uid.is_some() {
-        let mut all = app.port.unconfirmed.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let accounts = all.entry(namespace).or_default();
-        if accounts.len() < ACCOUNTS_ASKED_MAX {
-            accounts.insert(account);
-        }
-    }
+    app.port.unconfirmed.add(&namespace, &account);
     Ok(known)
 }

@@ -9,6 +9,8 @@ use super::{Answer, INVALID, Model, RunRow};
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Namespaces {
     pub(crate) current: Vec<(QueueName, Sighting)>,
+    /// The names that a deleted one has had. No history lasts the days after which they are forgotten.
+    pub(crate) used: Vec<QueueName>,
     /// The runs of deleted namespaces.
     set_aside: Vec<(RunId, QueueName)>,
 }
@@ -104,6 +106,7 @@ impl Model {
     }
 
     fn set_aside(&mut self, scope: &QueueName, deleted: &QueueName) {
+        self.namespaces.used.push(scope.clone());
         let mut runs = self.runs_of(scope);
         runs.sort();
         for id in runs {

@@ -78,6 +78,7 @@ fn namespaces(machine: &Machine, model: &Model) {
                 Some((_, found)) if found.accounts.iter().all(|uid| uid != account) => {
                     TokenOrigin::Unconfirmed
                 }
+                None if own.used.contains(&scope) => TokenOrigin::Unconfirmed,
                 _ => TokenOrigin::Current,
             };
             assert_eq!(machine.namespaces().origin_of(&scope, account, issued), origin);

@@ -109,6 +109,7 @@ pub(crate) async fn a_new_namespace_gets_the_old_data_only_from_an_administrator
     delete(world).await?;
     let left: Value = administrator.delete(&deleted().await?, &()).await?;
     assert_eq!(left, json!({ "current": {}, "deleted": [] }));
+    assert_eq!(code(second.get("/runs").await), Some(Code::Unavailable));
     assert_eq!(code(administrator.get(&format!("/runs/{run}")).await), Some(Code::RunUnknown));
     assert_eq!(administrator.get::<Value>("/data").await?["blobs"], json!([]));
     Ok(())

@@ -54,7 +54,7 @@ async fn confirm_namespace(app: &AppState, token: &PodToken) -> Result<(), Failu
         }
         TokenOrigin::Unconfirmed => {
             let text = format!(
-                "the controller has yet to confirm a new service account of the namespace {namespace}; check that it runs"
+                "the controller has yet to confirm a new service account of the namespace {namespace}; check that it runs, and that the namespace exists"
             );
             Err(Failure::problem(Code::Unavailable, text).retry_after(1))
         }

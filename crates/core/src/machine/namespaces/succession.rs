@@ -14,9 +14,12 @@ use crate::namespace::{self, Namespace, NamespaceChange, Namespaces, Remains, Si
 use crate::optimization::OptimizationChange;
 use crate::queue::pool;
 use crate::ratings::{IMPORTED, RatingPool};
+use crate::time::Span;
 use crate::training::{TrainingChange, TrainingState};
 
 const FIELD: &str = "namespace";
+/// Twice the life of a runner's token.
+const TOKENS_END_WITHIN: Span = Span::seconds(48 * 3_600);
 
 impl Machine {
     /// The namespaces that use the cluster.
@@ -70,12 +73,12 @@ impl Machine {
                 self.observe(scope, known_uid.as_deref(), found.as_ref())?;
             }
             NamespaceChange::HandOver => {
-                let heir = self.take_deleted(scope)?;
+                let heir = self.heir_of(scope)?;
                 self.move_data(scope, &heir);
                 Arc::make_mut(&mut self.facts.namespaces).deleted_runs.retain(|_, of| of != scope);
             }
             NamespaceChange::Purge => {
-                self.take_deleted(scope)?;
+                self.heir_of(scope)?;
                 self.purge(scope);
             }
         }
@@ -132,7 +135,9 @@ impl Machine {
         namespaces.current.remove(scope);
         namespaces.deleted_runs.retain(|id, _| self.queue_and_pool(id).is_some());
         let with_data = self.deleted_with_data();
-        namespaces.deleted.retain(|scope, _| with_data.contains_key(scope));
+        namespaces.deleted.retain(|scope, since| {
+            with_data.contains_key(scope) || self.facts.now < since.after(TOKENS_END_WITHIN)
+        });
         namespaces.deleted_runs.extend(runs.into_iter().map(|id| (id, deleted.clone())));
         namespaces.deleted.insert(deleted.clone(), self.facts.now);
         self.facts.namespaces = Arc::new(namespaces);
@@ -155,15 +160,13 @@ impl Machine {
         }
     }
 
-    /// Ends the record of a deleted namespace, and returns the scope of its name.
-    fn take_deleted(&mut self, scope: &QueueName) -> Result<QueueName, Refusal> {
+    /// The scope of the name of a deleted namespace that has data.
+    fn heir_of(&self, scope: &QueueName) -> Result<QueueName, Refusal> {
         let heir = pool::namespace_in(scope).and_then(pool::scope);
         let heir = heir.filter(|_| self.deleted_with_data().contains_key(scope));
-        let heir = heir.ok_or_else(|| {
+        heir.ok_or_else(|| {
             invalid(FIELD, "is none of the deleted ones that `ringrift namespaces` lists")
-        })?;
-        Arc::make_mut(&mut self.facts.namespaces).deleted.remove(scope);
-        Ok(heir)
+        })
     }
 
     /// Moves all but the runs. A pool of ratings stays under its name if the other scope has one for the same games.
