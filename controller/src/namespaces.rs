@@ -3,7 +3,7 @@
 //! A namespace is read before each submission to its pools, when the agents see a new service account of it, and with each search
 //! for orphans. Only an installation that serves pools does so: another Kubernetes cluster may have the same names.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use k8s_openapi::api::core::v1::Namespace;
@@ -19,8 +19,6 @@ use crate::server::{self, ServerError, in_time};
 
 /// The pause after a failure. Without it, a role that forbids reading namespaces would cause a call each second.
 const RETRY_PAUSE: Duration = Duration::from_secs(10);
-/// The namespaces of the periodic check that are read in one round, so that new accounts do not wait for all of them.
-const CHECKS_PER_ROUND: usize = 20;
 
 /// Why the agents were not told.
 #[derive(Debug, thiserror::Error)]
@@ -36,28 +34,40 @@ pub(crate) async fn keep(context: &Context) {
     let mut rounds = context.unconfirmed.subscribe();
     let period = Duration::from_secs(context.settings.orphans_every.into());
     let mut next_check = Duration::ZERO;
-    let mut unchecked = Vec::new();
+    let mut unchecked = BTreeSet::new();
     let mut pauses = BTreeMap::<String, Duration>::new();
     while rounds.changed().await.is_ok() {
-        let mut due = rounds.borrow_and_update().clone();
+        let due = rounds.borrow_and_update().clone();
         let now = context.clock.monotonic();
-        if unchecked.is_empty() && now >= next_check {
+        if now >= next_check {
             next_check = now + period;
             match context.agents.get::<Namespaces>("/namespaces").await {
                 Ok(known) => unchecked.extend(known.current.into_keys()),
                 Err(error) => debug!(%error, "cannot list the namespaces of the agents"),
             }
         }
-        for name in unchecked.split_off(unchecked.len().saturating_sub(CHECKS_PER_ROUND)) {
-            due.entry(name).or_default();
-        }
         pauses.retain(|_, until| now < *until);
         let watched = context.settings.watch_namespace.as_ref();
-        due.retain(|name, _| !pauses.contains_key(name) && watched.is_none_or(|own| own == name));
-        for (namespace, accounts) in due {
-            if let Err(error) = confirm(&namespace, Vec::from_iter(accounts), context).await {
+        let mut check = async |namespace: String, accounts: Vec<String>| {
+            let is_due =
+                !pauses.contains_key(&namespace) && watched.is_none_or(|own| *own == namespace);
+            if is_due && let Err(error) = confirm(&namespace, accounts, context).await {
                 warn!(namespace, %error, "cannot tell the agents the UID of a namespace");
                 pauses.insert(namespace, now + RETRY_PAUSE);
+            }
+        };
+        for (namespace, accounts) in due {
+            if accounts.is_empty() {
+                unchecked.insert(namespace);
+            } else {
+                check(namespace, Vec::from_iter(accounts)).await;
+            }
+        }
+        // Callers wait for new accounts, so the next round goes before the rest.
+        while let Some(namespace) = unchecked.pop_first() {
+            check(namespace, Vec::new()).await;
+            if rounds.has_changed().unwrap_or(true) {
+                break;
             }
         }
     }

@@ -40,9 +40,17 @@ impl UnconfirmedAccounts {
         }
     }
 
-    /// Returns the namespaces that the controller must read, each with its accounts.
-    pub(super) fn take(&self, machine: &Machine) -> BTreeMap<String, BTreeSet<String>> {
-        let mut all = std::mem::take(&mut *self.lock());
+    fn remove(&self, namespace: &str, answered: &[String]) {
+        let mut all = self.lock();
+        if let Some(accounts) = all.get_mut(namespace) {
+            accounts.retain(|account| !answered.contains(account));
+        }
+        all.retain(|_, accounts| !accounts.is_empty());
+    }
+
+    /// The namespaces that the controller must read, each with its accounts.
+    pub(super) fn due(&self, machine: &Machine) -> BTreeMap<String, BTreeSet<String>> {
+        let mut all = self.lock().clone();
         if machine.format() >= FORMAT_12 {
             for scope in machine.unrecorded_namespaces() {
                 all.entry(name_of(&scope)).or_default();
@@ -113,19 +121,22 @@ pub(crate) async fn get(
     responses((status = 200, body = NamespaceUid), (status = "default", body = Problem))
 )]
 pub(crate) async fn report(
-    State(requests): State<Arc<Requests>>,
+    State(app): State<AppState>,
     Path(namespace): Path<String>,
     JsonBody(report): JsonBody<NamespaceReport>,
 ) -> Answer<NamespaceUid> {
-    let NamespaceReport { known_uid, uid, created_at, read_at, accounts } = report;
+    let NamespaceReport { known_uid, uid, created_at, read_at, accounts: answered } = report;
+    let requests = &app.requests;
     let scope = scope_of(&namespace)?;
     if uid.as_ref().is_some_and(|uid| uid.len() > limits::NAME_BYTES_MAX) {
         return Err(Failure::invalid("uid", format!("may have {} bytes", limits::NAME_BYTES_MAX)));
     }
+    let accounts = answered.clone();
     let found = uid.map(|uid| Sighting { uid, created: created_at, read: read_at, accounts });
     let change = NamespaceChange::Observe { known_uid, found };
     requests.commit(Command::ChangeNamespace { scope: scope.clone(), change }).await?;
-    uid_of(&requests, &scope).await
+    app.port.unconfirmed.remove(&namespace, &answered);
+    uid_of(requests, &scope).await
 }
 
 /// Deletes the runs, Trainings, uploads and ratings of a deleted namespace.

@@ -83,7 +83,7 @@ pub(crate) async fn report(
     let requests = &app.requests;
     requests.obstacles.send_replace(Arc::new(obstacles.into_iter().map(obstacle).collect()));
     let Json(pools) = list(State(Arc::clone(requests))).await?;
-    let unconfirmed = requests.view_own(|machine| app.port.unconfirmed.take(machine))?;
+    let unconfirmed = requests.view_own(|machine| app.port.unconfirmed.due(machine))?;
     Ok(Json(Pools { unconfirmed, ..pools }))
 }
 
