@@ -7,7 +7,7 @@
 //! A web page on another site must not read the open views either, nor use an agent that runs without a
 //! secret. So who sends no secret must call the agent by a name that is its own ([`Hosts`]).
 
-mod kubernetes;
+pub(crate) mod kubernetes;
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;

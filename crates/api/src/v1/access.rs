@@ -75,6 +75,9 @@ pub(crate) async fn create_token(
     let principal = Principal { name: convert::id("name", &name)?, role, queue };
     let life = ttl_seconds.map(|seconds| convert::span("ttl_seconds", seconds)).transpose()?;
     let life = life.or((principal.role == Role::Join).then_some(limits::JOIN_TOKEN_LIFE));
+    if let Some(scope) = &principal.queue {
+        super::namespaces::confirm(&app, scope).await?;
+    }
     change(&app, AccessChange::CreateToken { principal, digest, life }).await?;
     Ok(Json(MadeToken { name, token }))
 }

@@ -14,14 +14,18 @@ use ringrift_core::queue::pool;
 use ringrift_node::requests::failure::Failure;
 use ringrift_node::requests::{Requests, convert};
 use ringrift_wire::namespace::{DeletedNamespace, NamespaceReport, NamespaceUid, Namespaces};
-use ringrift_wire::problem::Problem;
+use ringrift_wire::problem::{Code, Problem};
 
 use crate::AppState;
+use crate::middleware::auth::kubernetes::{CONFIRMATION_POLL, CONFIRMATION_TIMEOUT};
 use crate::middleware::body::JsonBody;
 use crate::middleware::reply::Answer;
 
 /// The accounts of one namespace that one round of the controller confirms. The others ask again.
 const ACCOUNTS_ASKED_MAX: usize = 32;
+
+/// A request for a reading travels like the UID of an account, with this beginning.
+const READING: &str = "reading-";
 
 /// On the leader: the service accounts whose tokens wait for the controller, by namespace.
 #[derive(Debug, Default)]
@@ -32,12 +36,11 @@ impl UnconfirmedAccounts {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn add(&self, namespace: &str, account: &str) {
+    /// Returns false if too many wait.
+    fn add(&self, namespace: &str, account: &str) -> bool {
         let mut all = self.lock();
         let accounts = all.entry(namespace.to_owned()).or_default();
-        if accounts.len() < ACCOUNTS_ASKED_MAX {
-            accounts.insert(account.to_owned());
-        }
+        accounts.len() < ACCOUNTS_ASKED_MAX && accounts.insert(account.to_owned())
     }
 
     fn remove(&self, namespace: &str, answered: &[String]) {
@@ -46,6 +49,21 @@ impl UnconfirmedAccounts {
             accounts.retain(|account| !answered.contains(account));
         }
         all.retain(|_, accounts| !accounts.is_empty());
+    }
+
+    /// Waits until the controller has read a namespace anew. Returns false if it has not done so in time.
+    async fn await_reading(&self, namespace: &str) -> bool {
+        let request = format!("{READING}{:x}", getrandom::u64().unwrap_or_default());
+        let is_open = || self.lock().get(namespace).is_some_and(|open| open.contains(&request));
+        let answered = async {
+            while is_open() {
+                tokio::time::sleep(CONFIRMATION_POLL).await;
+            }
+        };
+        let is_read = self.add(namespace, &request)
+            && tokio::time::timeout(CONFIRMATION_TIMEOUT, answered).await.is_ok();
+        self.remove(namespace, std::slice::from_ref(&request));
+        is_read
     }
 
     /// The namespaces that the controller must read, each with its accounts.
@@ -58,6 +76,19 @@ impl UnconfirmedAccounts {
         }
         all
     }
+}
+
+/// Must precede a new API token of a scope, which would otherwise see the data of an earlier namespace of that name.
+pub(super) async fn confirm(app: &AppState, scope: &QueueName) -> Result<(), Failure> {
+    let is_recorded =
+        app.requests.view(|machine| machine.namespaces().uid(scope).is_some()).await?;
+    let name = name_of(scope);
+    if is_recorded && !app.port.unconfirmed.await_reading(&name).await {
+        let text =
+            format!("the controller has yet to confirm the namespace {name}; check that it runs");
+        return Err(Failure::problem(Code::Unavailable, text).retry_after(1));
+    }
+    Ok(())
 }
 
 fn name_of(scope: &QueueName) -> String {
@@ -131,7 +162,8 @@ pub(crate) async fn report(
     if uid.as_ref().is_some_and(|uid| uid.len() > limits::NAME_BYTES_MAX) {
         return Err(Failure::invalid("uid", format!("may have {} bytes", limits::NAME_BYTES_MAX)));
     }
-    let accounts = answered.clone();
+    let accounts =
+        answered.iter().filter(|account| !account.starts_with(READING)).cloned().collect();
     let found = uid.map(|uid| Sighting { uid, created: created_at, read: read_at, accounts });
     let change = NamespaceChange::Observe { known_uid, found };
     requests.commit(Command::ChangeNamespace { scope: scope.clone(), change }).await?;
@@ -162,16 +194,18 @@ pub(crate) async fn purge(
     responses((status = 200, body = Namespaces), (status = "default", body = Problem))
 )]
 pub(crate) async fn hand_over(
-    State(requests): State<Arc<Requests>>,
+    State(app): State<AppState>,
     Path(id): Path<String>,
 ) -> Answer<Namespaces> {
-    requests
-        .commit(Command::ChangeNamespace {
-            scope: scope_of(&id)?,
-            change: NamespaceChange::HandOver,
-        })
+    let scope = scope_of(&id)?;
+    if let Some((heir, _uid)) = id.split_once(':') {
+        // Without an answer, the data goes to the recorded namespace, and is set aside again if that has gone.
+        let _is_read = app.port.unconfirmed.await_reading(heir).await;
+    }
+    app.requests
+        .commit(Command::ChangeNamespace { scope, change: NamespaceChange::HandOver })
         .await?;
-    list(State(requests)).await
+    list(State(app.requests)).await
 }
 
 /// For agents: a token of this service account waits until the controller has read its namespace.

@@ -60,6 +60,9 @@ impl Model {
             _ if !self.has_remains(scope) => return INVALID,
             NamespaceChange::HandOver => {
                 let (heir, _) = scope.as_str().rsplit_once(':').expect("deleted");
+                if self.namespaces.current.iter().all(|(known, _)| known.as_str() != heir) {
+                    return INVALID;
+                }
                 self.move_blobs(scope, Some(&parse(heir)));
                 self.reached.extend(runs.first().map(|_| "a hand-over of runs"));
             }

@@ -85,7 +85,10 @@ pub(crate) async fn a_new_namespace_gets_the_old_data_only_from_an_administrator
     delete(world).await?;
     let second = create(world).await?;
     assert_eq!(code(second.get("/runs").await), Some(Code::Unavailable));
+    let token = json!({ "role": "read", "queue": "namespace:lab" });
+    assert_eq!(code(world.agent.client.post("/tokens", &token).await), Some(Code::Unavailable));
     world.start_controller("first").await?;
+    world.agent.client.post::<_, Value>("/tokens", &token).await?;
     assert_eq!(sees(&second, &run, blob).await?, [false, false]);
     assert_eq!(code(first.get("/runs").await), Some(Code::Unauthorized));
 
@@ -107,6 +110,8 @@ pub(crate) async fn a_new_namespace_gets_the_old_data_only_from_an_administrator
 
     // The periodic check finds a namespace that does not come back.
     delete(world).await?;
+    let without_heir = administrator.post(&format!("{}/hand_over", deleted().await?), &()).await;
+    assert_eq!(code(without_heir), Some(Code::InvalidValue));
     let left: Value = administrator.delete(&deleted().await?, &()).await?;
     assert_eq!(left, json!({ "current": {}, "deleted": [] }));
     assert_eq!(code(second.get("/runs").await), Some(Code::Unavailable));

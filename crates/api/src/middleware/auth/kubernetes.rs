@@ -14,9 +14,9 @@ use ringrift_wire::problem::Code;
 
 use crate::AppState;
 
-/// The first token of a service account waits this long for the controller, which comes once a second. Callers wait five seconds.
-const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(3);
-const CONFIRMATION_POLL: Duration = Duration::from_millis(50);
+/// A caller waits this long for the controller, which comes once a second. Clients wait five seconds.
+pub(crate) const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(3);
+pub(crate) const CONFIRMATION_POLL: Duration = Duration::from_millis(50);
 
 pub(super) async fn caller(app: &AppState, token: &str) -> Result<Principal, Failure> {
     let (token, caller) = check(&app.requests, token)?;

@@ -74,6 +74,10 @@ impl Machine {
             }
             NamespaceChange::HandOver => {
                 let heir = self.heir_of(scope)?;
+                if self.namespaces().uid(&heir).is_none() {
+                    let problem = "has no successor; create a namespace of its name, and check that the controller runs";
+                    return Err(invalid(FIELD, problem));
+                }
                 self.move_data(scope, &heir);
                 Arc::make_mut(&mut self.facts.namespaces).deleted_runs.retain(|_, of| of != scope);
             }
