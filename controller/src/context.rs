@@ -77,7 +77,7 @@ pub(crate) struct Context {
     pub(crate) reports: watch::Sender<Arc<PoolReports>>,
     /// It sends this too; `None` before the pods have been listed.
     pub(crate) origins: watch::Sender<Option<Origins>>,
-    /// It sends this while it serves pools: the namespaces that the agents ask about, each with its new service accounts.
+    /// And this: the namespaces that the agents ask about, each with its new service accounts.
     pub(crate) unconfirmed: watch::Sender<BTreeMap<String, BTreeSet<String>>>,
     /// Held while a large object is in memory whole.
     pub(crate) large_object: tokio::sync::Mutex<()>,

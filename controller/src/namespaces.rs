@@ -1,7 +1,7 @@
 //! Tells the agents which namespace has a name, so that a new one inherits nothing from a deleted one.
 //!
 //! A namespace is read before each submission to its pools, when the agents see a new service account of it, and with each search
-//! for orphans. Only an installation that serves pools does so: another Kubernetes cluster may have the same names.
+//! for orphans. The agents refuse the reports of a Kubernetes cluster whose pods they do not trust.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -96,12 +96,14 @@ pub(crate) async fn confirm(
     }
     let is_gone = known_uid.is_some() && known_uid != found.uid;
     let created = found.creation_timestamp.map_or(0, |time| time.0.as_second());
+    let keys = server::signing_keys(&context.kube).await?.keys;
     let report = NamespaceReport {
         known_uid,
         uid: found.uid,
         created_at: created.unsigned_abs(),
         read_at,
         accounts,
+        keys,
     };
     match context.agents.put::<_, NamespaceUid>(&path, &report).await {
         Err(error) if are_older(&error) => {}

@@ -45,7 +45,7 @@ use trouble::Trouble;
 use crate::agents_error;
 use crate::context::{Context, PoolReport, PoolReports};
 use crate::origin::{Origin, Origins};
-use crate::server::{self, in_time, name_of, namespace_of};
+use crate::server::{self, name_of, namespace_of};
 
 /// Time between two rounds, unless a run is submitted.
 const ROUND_PERIOD: Duration = Duration::from_secs(1);
@@ -140,14 +140,13 @@ impl Keeper<'_> {
             self.context.serves(&pool.spec.cluster_name, summary)
                 && pool.metadata.deletion_timestamp.is_none()
         });
+        self.context.unconfirmed.send_replace(unconfirmed);
         // Without keys a runner ends after its start, and its pool shows that. Pools must still shrink.
         if (!pools.is_empty() || self_service || self.context.settings.self_service.is_some())
             && outage.is_none()
+            && let Err(error) = self.tell_keys(&cluster_id).await
         {
-            self.context.unconfirmed.send_replace(unconfirmed);
-            if let Err(error) = self.tell_keys(&cluster_id).await {
-                warn!(%error, "cannot give the agents the keys of service accounts from /openid/v1/jwks");
-            }
+            warn!(%error, "cannot give the agents the keys of service accounts from /openid/v1/jwks");
         }
         self.end_drains(&loads, &pods).await;
         let images = wanted_images(&loads, &pods);
@@ -275,9 +274,7 @@ impl Keeper<'_> {
         {
             return Ok(());
         }
-        let mut request = axum::http::Request::new(Vec::new());
-        *request.uri_mut() = axum::http::Uri::from_static("/openid/v1/jwks");
-        let keys: PodKeys = in_time(self.context.kube.request(request)).await?;
+        let keys = server::signing_keys(&self.context.kube).await?;
         let keys = PodKeys { user_audience: self.context.settings.self_service.clone(), ..keys };
         self.context.agents.put::<_, PodKeys>("/pools/keys", &keys).await?;
         self.keys_told = Some((cluster_id.to_owned(), now));

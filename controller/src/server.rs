@@ -21,6 +21,7 @@ use kube::runtime::watcher::Event;
 use kube::runtime::{WatchStreamExt as _, watcher};
 use ringrift_crds::FINALIZER;
 use ringrift_crds::pool::AUTOMATIC;
+use ringrift_wire::pool::PodKeys;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::json;
@@ -95,6 +96,13 @@ pub(crate) async fn in_time<T>(
     Ok(tokio::time::timeout(CALL_TIMEOUT, call)
         .await
         .map_err(|_elapsed| ServerError::Timeout)??)
+}
+
+/// The public keys of the tokens of service accounts.
+pub(crate) async fn signing_keys(client: &kube::Client) -> Result<PodKeys, ServerError> {
+    let mut request = axum::http::Request::new(Vec::new());
+    *request.uri_mut() = axum::http::Uri::from_static("/openid/v1/jwks");
+    in_time(client.request(request)).await
 }
 
 /// Reads an object as JSON, so that the caller can check its size before it decodes it.

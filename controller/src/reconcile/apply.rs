@@ -103,11 +103,12 @@ async fn submit<K: Kind>(
     context: &Context,
 ) -> Result<(), StageError> {
     let namespace = namespace_of(object.meta());
-    if submit.pool.is_some() || submit.train_pool.is_some() {
-        confirm_namespace(namespace, context).await?;
-    }
     for pool in pool.into_iter().chain(train_pool) {
         make_pool(pool, context).await?;
+    }
+    // In a new Kubernetes cluster, the agents take reports only after they have got its keys, which takes a pool.
+    if submit.pool.is_some() || submit.train_pool.is_some() {
+        confirm_namespace(namespace, context).await?;
     }
     for pool in object.control().runner_pool_name.iter().chain(object.pool_of_trainer()) {
         freshness::await_rollout(namespace, pool, cluster_id, context).await?;

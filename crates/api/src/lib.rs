@@ -89,6 +89,7 @@ pub struct HttpPort {
     known_outputs: v1::uploads::KnownOutputs,
     limit_users: v1::limit_usage::LimitUsers,
     unconfirmed: v1::namespaces::UnconfirmedAccounts,
+    pod_cluster: v1::pod_cluster::PodCluster,
     row_files: RowFiles,
     pub(crate) surveys: v1::reports::jobs::Surveys,
     /// Codes that have logged a browser in.
@@ -150,6 +151,7 @@ impl AppState {
             known_outputs: v1::uploads::KnownOutputs::default(),
             limit_users: v1::limit_usage::LimitUsers::default(),
             unconfirmed: v1::namespaces::UnconfirmedAccounts::default(),
+            pod_cluster: v1::pod_cluster::PodCluster::default(),
             surveys: v1::reports::jobs::Surveys::default(),
             used_codes: login::UsedCodes::default(),
             openapi: OnceLock::new(),

@@ -25,6 +25,7 @@ pub(crate) mod namespaces;
 pub(crate) mod nodes;
 pub(crate) mod notify;
 pub(crate) mod optimizations;
+pub(crate) mod pod_cluster;
 pub(crate) mod pools;
 pub(crate) mod provenance;
 pub(crate) mod queue;

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 use utoipa::ToSchema;
 
 /// Reply of `GET` and `PUT /namespaces/{namespace}`.
@@ -53,4 +54,8 @@ pub struct NamespaceReport {
     /// The UIDs of the service accounts that the agents had asked about before the controller read it.
     #[serde(default)]
     pub accounts: Vec<String>,
+    /// The keys that sign the tokens of its Kubernetes cluster, as in `PUT /pools/keys`.
+    #[serde(default)]
+    #[schema(value_type = Vec<Object>)]
+    pub keys: Vec<Value>,
 }

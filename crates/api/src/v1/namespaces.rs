@@ -156,12 +156,14 @@ pub(crate) async fn report(
     Path(namespace): Path<String>,
     JsonBody(report): JsonBody<NamespaceReport>,
 ) -> Answer<NamespaceUid> {
-    let NamespaceReport { known_uid, uid, created_at, read_at, accounts: answered } = report;
+    let NamespaceReport { known_uid, uid, created_at, read_at, accounts: answered, keys } = report;
     let requests = &app.requests;
     let scope = scope_of(&namespace)?;
     if uid.as_ref().is_some_and(|uid| uid.len() > limits::NAME_BYTES_MAX) {
         return Err(Failure::invalid("uid", format!("may have {} bytes", limits::NAME_BYTES_MAX)));
     }
+    let in_force = requests.view(|machine| machine.access().pod_keys().to_owned()).await?;
+    app.port.pod_cluster.check(&in_force, &keys, requests.clock.monotonic())?;
     let accounts =
         answered.iter().filter(|account| !account.starts_with(READING)).cloned().collect();
     let found = uid.map(|uid| Sighting { uid, created: created_at, read: read_at, accounts });

@@ -94,13 +94,16 @@ pub(crate) async fn report(
     responses((status = 200, body = PodKeys), (status = "default", body = Problem))
 )]
 pub(crate) async fn trust(
-    State(requests): State<Arc<Requests>>,
+    State(app): State<AppState>,
     JsonBody(keys): JsonBody<PodKeys>,
 ) -> Answer<PodKeys> {
+    let requests = &app.requests;
     let text = serde_json::to_string(&keys)
         .map_err(|error| Failure::invalid("keys", error.to_string()))?;
+    let in_force = requests.view(|machine| machine.access().pod_keys().to_owned()).await?;
+    app.port.pod_cluster.note_keys(&in_force, &keys.keys, requests.clock.monotonic());
     // The controller sends them again and again, and a cluster at rest writes no log entries.
-    if requests.view(|machine| machine.access().pod_keys() != text).await? {
+    if in_force != text {
         requests.commit(Command::ChangeAccess(AccessChange::TrustPods(text))).await?;
     }
     let is_on = keys.user_audience.is_some();
