@@ -15,6 +15,8 @@ use std::time::{Duration, SystemTime};
 
 use comfy_table::{ContentArrangement, Table, presets};
 use ringrift_client::{ClientError, OTHER_SECRET};
+use ringrift_wire::ansi;
+pub(crate) use ringrift_wire::ansi::harmless;
 use serde::Serialize;
 
 /// Why a command failed, and its exit status.
@@ -82,17 +84,26 @@ pub(crate) fn line(text: &str) {
     written(writeln!(io::stdout().lock(), "{}", harmless(text)));
 }
 
-/// Prints output of a task: [`harmless`] lines on a terminal, and the exact bytes to a file or a program.
+/// Prints the text of a file: [`harmless`] lines on a terminal, and the exact bytes to a file or a program.
+pub(crate) fn data(bytes: &[u8]) {
+    written(write_output(io::stdout().lock(), bytes, as_data));
+}
+
+/// Prints output of a task. It is like [`data`], but keeps its colours on a terminal.
 pub(crate) fn task_output(bytes: &[u8]) {
-    written(write_output(io::stdout().lock(), bytes));
+    written(write_output(io::stdout().lock(), bytes, as_log));
 }
 
 /// The same on standard error, where a note may follow and needs its own line.
 pub(crate) fn task_errors(bytes: &[u8]) {
-    let _nobody_reads = write_output(io::stderr().lock(), &whole_lines(bytes));
+    let _nobody_reads = write_output(io::stderr().lock(), &whole_lines(bytes), as_log);
 }
 
-fn write_output(mut to: impl io::Write + io::IsTerminal, bytes: &[u8]) -> io::Result<()> {
+fn write_output(
+    mut to: impl io::Write + io::IsTerminal,
+    bytes: &[u8],
+    for_people: fn(&str) -> String,
+) -> io::Result<()> {
     if to.is_terminal() {
         to.write_all(for_people(&String::from_utf8_lossy(&whole_lines(bytes))).as_bytes())?;
     } else {
@@ -114,14 +125,22 @@ pub(crate) fn is_terminal() -> bool {
     io::stdout().is_terminal()
 }
 
-/// The text without commands for the terminal. A progress bar, which writes over its line again and again, gets a line
-/// for each step.
-fn for_people(text: &str) -> Cow<'_, str> {
-    if text.contains('\r') {
-        let lines = text.replace("\r\n", "\n").replace('\r', "\n");
-        return Cow::Owned(harmless(&lines).into_owned());
+/// Whether the user's terminal should get colours.
+pub(crate) fn has_colors() -> bool {
+    !anstyle_query::no_color() && anstyle_query::term_supports_color()
+}
+
+fn as_data(text: &str) -> String {
+    harmless(&ansi::with_steps_as_lines(text)).into_owned()
+}
+
+fn as_log(text: &str) -> String {
+    let has_colors = has_colors();
+    let mut shown = String::new();
+    for (style, text) in ansi::styled(text) {
+        shown += &if has_colors { format!("{style}{text}{style:#}") } else { text };
     }
-    harmless(text)
+    shown
 }
 
 /// Ends the program when its output is no longer read, as after `ringrift tasks sweep1 | head -3`.
@@ -135,25 +154,6 @@ pub(crate) fn written(result: io::Result<()>) {
             std::process::exit(EXIT_FAILED.into());
         }
     }
-}
-
-/// Escapes control characters as JSON does, such as `\u001b`. Names and messages come from whoever submits
-/// work, and a terminal would execute control sequences in them. Line ends and tabs stay, and JSON stays
-/// valid.
-pub(crate) fn harmless(text: &str) -> Cow<'_, str> {
-    let commands = |c: char| c.is_control() && !matches!(c, '\n' | '\t');
-    if !text.contains(commands) {
-        return Cow::Borrowed(text);
-    }
-    let mut shown = String::with_capacity(text.len());
-    for c in text.chars() {
-        if commands(c) {
-            shown.push_str(&format!("\\u{:04x}", u32::from(c)));
-        } else {
-            shown.push(c);
-        }
-    }
-    Cow::Owned(shown)
 }
 
 /// Writes a file, and prints its name.
@@ -189,7 +189,7 @@ pub(crate) fn print<T: Serialize>(
 /// Prints a spec or an object as YAML, or as JSON.
 pub(crate) fn document(is_json: bool, value: &serde_json::Value) -> Result<ExitCode, Failure> {
     let yaml = yaml(value)?;
-    print(is_json, value, |_| task_output(yaml.as_bytes()))
+    print(is_json, value, |_| data(yaml.as_bytes()))
 }
 
 pub(crate) fn yaml(value: &serde_json::Value) -> Result<String, Failure> {
@@ -301,19 +301,6 @@ mod tests {
         let shown: Vec<String> = [-1.0, 0.4, 59.9, 185.0, 7_800.0, f64::NAN].map(age).into();
         assert_eq!(shown, ["0s", "0s", "59s", "3m05s", "2h10m", "0s"]);
         assert_eq!([0.04, 9.94, 9.96, 61.0].map(took), ["0.0s", "9.9s", "9s", "1m01s"]);
-    }
-
-    #[test]
-    fn a_terminal_gets_no_commands() {
-        assert_eq!(harmless("a\tb\né"), "a\tb\né");
-        assert_eq!(harmless("\u{1b}]0;x\u{7}\r\u{9b}2J"), "\\u001b]0;x\\u0007\\u000d\\u009b2J");
-        let json = serde_json::to_string("\u{7f}").unwrap();
-        assert_eq!(serde_json::from_str::<String>(&harmless(&json)).unwrap(), "\u{7f}");
-    }
-
-    #[test]
-    fn a_progress_bar_gets_a_line_for_each_step() {
-        assert_eq!(for_people("10 %\r20 %\r\ndone\u{7}\n"), "10 %\n20 %\ndone\\u0007\n");
     }
 
     #[test]

@@ -64,7 +64,7 @@ pub(crate) async fn run(client: &Client, args: &Apply, json: bool) -> Result<Exi
     for (text, object) in resolve(client, &args.file).await? {
         append(&mut documents, &object.map_or(text, |object| object.to_string()));
     }
-    output::task_output(send(kubectl, "apply", &documents, json)?.as_bytes());
+    output::data(send(kubectl, "apply", &documents, json)?.as_bytes());
     Ok(ExitCode::SUCCESS)
 }
 
@@ -97,7 +97,7 @@ pub(crate) async fn print_resolved(
         );
     }
     let list = json!({ "apiVersion": "v1", "kind": "List", "items": items });
-    output::print(json, &list, |_| output::task_output(documents.as_bytes()))
+    output::print(json, &list, |_| output::data(documents.as_bytes()))
 }
 
 fn append(documents: &mut String, text: &str) {
@@ -163,7 +163,7 @@ pub(super) async fn create_job(
     // `apply` would repeat a large table in an annotation, which holds only 256 KiB.
     let created = send(kubectl, "create", &object.to_string(), json && !wait)?;
     if !wait {
-        output::task_output(created.as_bytes());
+        output::data(created.as_bytes());
         return Ok(ExitCode::SUCCESS);
     }
     output::note(created.trim_end());

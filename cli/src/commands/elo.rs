@@ -178,7 +178,7 @@ fn export(names: &Names, meetings: &[Meeting], json: bool) -> Result<ExitCode, F
         rows.try_for_each(|row| writer.serialize(row))
             .map_err(|error| Failure::failed(error.to_string()))?;
         drop(writer);
-        output::task_output(&text);
+        output::data(&text);
         // The names stay exact, since `--file` reads them back.
         if let Some(name) = names.all.iter().find(|name| spreadsheet::is_formula(name)) {
             output::note(&format!("a spreadsheet would run the name {name:?} as a formula"));

@@ -53,7 +53,7 @@ pub(crate) async fn run(
         output::note(&format!("{run_id} has no games yet"));
     }
     let mut print = |games: &[String]| {
-        output::task_output(games.concat().as_bytes());
+        output::data(games.concat().as_bytes());
         Ok(())
     };
     GameCursor::new(client, run_id, notation).finish(&mut print).await?;

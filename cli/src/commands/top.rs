@@ -9,9 +9,11 @@ use ratatui::Frame;
 use ratatui::crossterm::event::{self, Event, KeyCode, KeyEvent, KeyEventKind, KeyModifiers};
 use ratatui::layout::{Constraint, Layout};
 use ratatui::style::Stylize as _;
-use ratatui::text::Line;
+use ratatui::text::{Line, Span, Text};
 use ratatui::widgets::{Cell, Paragraph, Row, Table, TableState, Wrap};
+use ratatui_core::style::Style;
 use ringrift_client::Client;
+use ringrift_wire::ansi;
 use ringrift_wire::run::{Phase, RunStatus};
 use sample::{ClusterSample, Pane, Viewport};
 use tokio::sync::mpsc;
@@ -248,7 +250,9 @@ impl Screen {
             } else {
                 String::new()
             };
-            return frame.render_widget(Paragraph::new(shown(&text)), area);
+            let is_log = matches!(self.pane, Pane::Log(_));
+            let text = if is_log { styled(&text) } else { shown(&text).into() };
+            return frame.render_widget(Paragraph::new(text), area);
         }
         let rows: Vec<Row<'_>> = self.runs().into_iter().map(row).collect();
         let widths = [
@@ -340,6 +344,20 @@ fn row(run: &RunStatus) -> Row<'static> {
 /// Text from whoever submitted the run, without commands for the terminal.
 fn shown(text: &str) -> String {
     output::harmless(text).into_owned()
+}
+
+fn styled(log: &str) -> Text<'static> {
+    let mut lines = Text::from(Line::default());
+    for (style, text) in ansi::styled(log) {
+        let style = if output::has_colors() { Style::from(style) } else { Style::new() };
+        for (index, part) in text.split('\n').enumerate() {
+            if index > 0 {
+                lines.push_line(Line::default());
+            }
+            lines.push_span(Span::styled(part.to_owned(), style));
+        }
+    }
+    lines
 }
 
 #[cfg(test)]
@@ -449,7 +467,7 @@ mod tests {
         type_in(&mut view, "a/ol\n");
         assert!(!text(&mut view).contains("sweep1"));
         type_in(&mut view, "l");
-        let log = format!("old/3 failed\n{}last words", "noise\n".repeat(99));
+        let log = format!("old/3 failed\n{}\x1b[31mlast\x1b[0m words", "noise\n".repeat(99));
         view.take(Ok(ClusterSample { pane: Pane::Log("old".to_owned()), text: log, ..sample() }));
         let shown = text(&mut view);
         assert!(shown.contains("old/3 failed") && shown.contains("last words"), "{shown}");

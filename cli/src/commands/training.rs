@@ -347,7 +347,7 @@ async fn show_model(
         .as_ref()
         .ok_or_else(|| Failure::failed("the first model was not trained here".to_owned()))?;
     let text = client.get_text(&format!("/data/{manifest}/content")).await?;
-    print(json, &Vec::from_iter(text.lines()), |_| output::task_output(text.as_bytes()))
+    print(json, &Vec::from_iter(text.lines()), |_| output::data(text.as_bytes()))
 }
 
 /// Without a model, it is the newest champion that is older than the present one.

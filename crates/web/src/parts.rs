@@ -2,6 +2,7 @@
 
 pub(crate) mod board;
 pub(crate) mod chart;
+pub(crate) mod log;
 pub(crate) mod pager;
 pub(crate) mod table;
 
@@ -16,8 +17,10 @@ pub(crate) enum Part {
     Text(String),
     /// Small text that explains the part above it.
     Note(String),
-    /// A command, or the output of a program.
+    /// A command, or data.
     Code(String),
+    /// The output of a program.
+    Log(Vec<log::Span>),
     /// The part that is done, in percent.
     Bar(String),
     Facts(Vec<Fact>),

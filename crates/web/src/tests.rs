@@ -500,3 +500,20 @@ fn names_and_errors_stay_text() {
     assert!(!gauntlet::charts(&run, &path(Value::Null))[0].svg().unwrap().contains("<script"));
     assert_says(&open(&status, &[run], MADE), &["alert("]);
 }
+
+#[test]
+fn a_log_has_classes_for_its_colors_and_no_control_characters() {
+    let log = "\x1b[1;32mINFO\x1b[0m \x1b[37;41m<b>\x1b[38;2;0;0;0;49m black \x1b[2J";
+    let output = Ok(log.to_owned());
+    let view = ItemView {
+        name: "w1".to_owned(),
+        run: None,
+        task: None,
+        item: None,
+        attempt: None,
+        output,
+    };
+    let html = r#"<pre class="log"><span class="green bold">INFO</span> <span class="red filled">"#;
+    let page = sound(&item::page(&view, MADE), MADE);
+    assert!(page.contains(&format!("{html}&#60;b&#62;</span> black \\u001b[2J</pre>")), "{page}");
+}

@@ -6,6 +6,7 @@
 
 pub mod access;
 pub mod admin;
+pub mod ansi;
 pub mod any_game;
 pub mod artifact;
 pub mod backup;

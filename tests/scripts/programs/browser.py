@@ -53,7 +53,9 @@ def fill(agents: Agents, hexzero: str) -> Dict[str, str]:
     loops.coin_gauntlet(agents, "nightly-212", 14, elo1_milli=15_000, pairs_max=10_000)
     wait_for("the gauntlet has some pairs", WAIT_SECONDS, lambda: run("nightly-212").status()["done"] > 400)
     run("nightly-212").update(suspended=True)
-    broken = 'echo loading; [ $RINGRIFT_INDEX != 3 ] || { echo "CUDA out of memory" >&2; exit 1; }; echo "{\\"loss\\": 0.$RINGRIFT_INDEX}"'
+    colors = "".join(f"\\033[3{n}m{n}\\033[0;4{n}m{n}\\033[0;1;9{n}m{n}\\033[0m " for n in range(8))
+    broken = f"printf '\\033[2mloading\\033[0m {colors}\\n'; "
+    broken += '[ $RINGRIFT_INDEX != 3 ] || { echo "CUDA out of memory" >&2; exit 1; }; echo "{\\"loss\\": 0.$RINGRIFT_INDEX}"'
     typed(agents, "submit", "--wait", "--run-id=sweep", "--count=8", "--", "sh", "-c", broken)
     metrics = ", ".join(f'\\"metric_{number}\\": $RINGRIFT_INDEX.123456789' for number in range(20))
     typed(agents, "submit", "--wait", "--run-id=wide", "--count=60", "--", "sh", "-c", f'echo "{{{metrics}}}"')

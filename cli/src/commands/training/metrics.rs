@@ -54,7 +54,7 @@ pub(super) async fn run(
         return Err(Failure::usage("choose one of --json, --csv and --tensorboard".to_owned()));
     }
     if flags.csv {
-        output::task_output(&as_csv(&fetch(client, id, 0).await?).map_err(unwritten)?);
+        output::data(&as_csv(&fetch(client, id, 0).await?).map_err(unwritten)?);
         return Ok(ExitCode::SUCCESS);
     }
     let mut sink = match flags.tensorboard.map(|it| it.join(id.as_str())) {

@@ -7,7 +7,7 @@ use ringrift_wire::work::{ItemStatus, WorkItem};
 use super::action;
 use crate::figures::{moment, or_dash, shortened, span, took};
 use crate::frame::{Made, Page, Section};
-use crate::parts::{Fact, Link, Part};
+use crate::parts::{Fact, Link, Part, log};
 
 /// Bytes from the end of an attempt's output.
 pub const OUTPUT_BYTES_SHOWN: u64 = 16 * 1024;
@@ -59,7 +59,10 @@ pub fn page(view: &ItemView, made: Made) -> Page {
             (starts.saturating_sub(TABS_MAX) + 1..=starts).map(tab).collect(),
         )
     }));
-    main.push(output.clone().map_or_else(Part::Text, Part::Code));
+    main.push(match output {
+        Ok(text) => Part::Log(log::spans(text)),
+        Err(reason) => Part::Text(reason.clone()),
+    });
     let command = item
         .and_then(|it| it.config.get("argv"))
         .map(|words| Vec::from_iter(words.strings()).join(" "));

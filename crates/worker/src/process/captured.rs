@@ -2,6 +2,7 @@
 
 use ringrift_spec::limits;
 use ringrift_supervisor::{TAIL_BYTES, Tail, Usage};
+use ringrift_wire::ansi;
 
 const _: () = assert!(
     TAIL_BYTES == limits::RESULT_BYTES_MAX + 2,
@@ -42,9 +43,10 @@ impl Captured {
         text_of_end(&self.stdout.bytes, bytes_max)
     }
 
-    /// The ends of the standard output and the standard error, at most `bytes_max` bytes each.
+    /// The ends of the standard output and the standard error for a message, at most `bytes_max` bytes each.
     pub(super) fn texts(&self, bytes_max: usize) -> [String; 2] {
-        [&self.stdout, &self.stderr].map(|stream| text_of_end(&stream.bytes, bytes_max))
+        [&self.stdout, &self.stderr]
+            .map(|stream| text_of_end(plain_text(stream).as_bytes(), bytes_max))
     }
 
     /// The last lines of the standard error, or of the standard output when the former is empty. Of a progress
@@ -52,7 +54,8 @@ impl Captured {
     pub(super) fn last_lines(&self, lines: usize, bytes_max: usize) -> String {
         let stderr_is_empty = self.stderr.bytes.trim_ascii().is_empty();
         let stream = if stderr_is_empty { &self.stdout } else { &self.stderr };
-        let text = String::from_utf8_lossy(stream.bytes.trim_ascii_end());
+        let text = plain_text(stream);
+        let text = text.trim_ascii_end();
         let skipped = text.lines().count().saturating_sub(lines);
         let last_steps = text
             .lines()
@@ -60,6 +63,11 @@ impl Captured {
             .map(|line| line.rsplit('\r').find(|step| !step.trim().is_empty()).unwrap_or_default());
         text_of_end(last_steps.collect::<Vec<_>>().join("\n").as_bytes(), bytes_max)
     }
+}
+
+/// Messages go to tables, chats and Kubernetes, which show no colours.
+fn plain_text(stream: &Tail) -> String {
+    ansi::without_styles(&String::from_utf8_lossy(&stream.bytes))
 }
 
 fn text_of_end(bytes: &[u8], bytes_max: usize) -> String {
@@ -97,6 +105,13 @@ mod tests {
         );
         let long = [&[b'x'; TAIL_BYTES][..], b"\nend"].concat();
         assert_eq!(captured(&long, b"").last_line(), Some(&b"end"[..]));
+    }
+
+    #[test]
+    fn the_output_in_a_message_has_no_colors() {
+        let captured = captured(b"\x1b[32mok\x1b[0m", b"\x1b[1;31merror\x1b[0m: no\n\x1b[0m");
+        assert_eq!(captured.last_lines(1, 99), "error: no");
+        assert_eq!(captured.texts(99), ["ok", "error: no\n"]);
     }
 
     #[test]

@@ -36,6 +36,18 @@ async fn a_csv_has_no_commands_for_a_spreadsheet_or_a_terminal() {
 }
 
 #[tokio::test]
+async fn a_terminal_gets_the_colors_of_a_log_and_no_other_commands() {
+    let dir = tempfile::tempdir().unwrap();
+    let (mut cluster, agent) = one_agent(dir.path()).await;
+    run_script(&agent, "a", &[], r"printf '\033[32mINFO\033[0m \033[2J\033[31mopen'").await;
+    let (_, shown) = Terminal::open(&agent, &["logs", "a"]).end().await;
+    assert_eq!(shown, "\x1b[32mINFO\x1b[0m \\u001b[2J\x1b[31mopen\r\n\x1b[0m");
+    let piped = ringrift(&agent, &["logs", "a"]).await;
+    assert_eq!(text(&piped), "\x1b[32mINFO\x1b[0m \x1b[2J\x1b[31mopen");
+    cluster.stop().await;
+}
+
+#[tokio::test]
 async fn a_cancelled_task_keeps_its_log() {
     let dir = tempfile::tempdir().unwrap();
     let (mut cluster, agent) = one_agent(dir.path()).await;
