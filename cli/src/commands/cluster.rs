@@ -132,7 +132,11 @@ async fn members(client: &Client, json: bool) -> Result<(), Failure> {
         ago(seen.last_change_seconds),
         seen.voters_outlook
     ));
-    if voters == 2 {
+    if voters == 1 && seen.voters_wanted > 1 && seen.members.len() == 2 {
+        output::line(
+            "the learner votes once a third agent can, since two voters stop if either fails",
+        );
+    } else if voters == 2 {
         output::line("with two voters the queue stops if either fails; start a third agent");
     }
     let header =

@@ -32,7 +32,7 @@ use alloc::vec::Vec;
 pub use obstacle::Obstacle;
 use ringrift_core::id::{NodeId, ZoneName};
 use ringrift_core::time::Span;
-pub use tenure::{Tenure, may_vote};
+pub use tenure::{Tenure, may_vote, needs_partner};
 pub use vacancy::{WARM_LEARNERS_MAX, displaced, has_room};
 pub use watch::{MemberSample, Watch};
 
@@ -55,7 +55,8 @@ impl Rules {
     pub const SILENCE_DEFAULT: Span = Span::seconds(60);
 
     /// Whether a member is close behind and has acknowledged an append just now.
-    fn is_well(&self, silent_for: Option<Span>, behind: Option<u64>) -> bool {
+    #[must_use]
+    pub fn is_well(&self, silent_for: Option<Span>, behind: Option<u64>) -> bool {
         let close = behind.is_some_and(|behind| behind < self.warm_entries);
         close && silent_for.is_some_and(|silent_for| silent_for < self.contact)
     }
@@ -355,7 +356,11 @@ fn grow(rules: &Rules, view: &LeaderView) -> Decision {
     if voters(view).count() >= view.voters_wanted || !all_well {
         return Decision::Rest;
     }
-    let is_eligible = |tenure| may_vote(tenure, voters(view).map(|voter| voter.tenure));
+    let tenures = Vec::from_iter(voters(view).map(|voter| voter.tenure));
+    let fits = |tenure| may_vote(tenure, tenures.iter().copied());
+    let learners = view.members.iter().filter(|member| !member.votes && member.is_ready(rules));
+    let has_pair = learners.filter(|learner| fits(learner.tenure)).count() >= 2;
+    let is_eligible = |tenure| fits(tenure) && (has_pair || !needs_partner(tenure, &tenures));
     match ready_learner(rules, view, None, is_eligible) {
         Ok(learner) => Decision::Promote { learner },
         Err(_nobody_ready) => Decision::Rest,

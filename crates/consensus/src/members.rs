@@ -7,11 +7,12 @@ use futures::future::BoxFuture;
 use openraft::ChangeMembers;
 use openraft::async_runtime::watch::WatchReceiver as _;
 use openraft::errors::{ClientWriteError, InitializeError, RaftError};
-use ringrift_cluster::voters::{Tenure, may_vote};
+use ringrift_cluster::voters::{Tenure, may_vote, needs_partner};
 use ringrift_core::command::Command;
 use ringrift_core::id::NodeId;
 use ringrift_core::machine::Machine;
 use ringrift_core::mode::{ModeChange, ModeWish};
+use ringrift_core::time::Span;
 
 use crate::tenures::Vacancy;
 use crate::type_config::{Membership, RaftMetrics, TypeConfig};
@@ -27,6 +28,13 @@ const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(30);
 const CATCH_UP_ENTRIES: u64 = 256;
 /// A change of membership needs up to two commits of the voters.
 pub(super) const CHANGE_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// On whose request an agent is added.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Asker {
+    Operator,
+    Newcomer,
+}
 
 impl Consensus {
     /// Founds a cluster of this agent alone and names it. Doing so twice with one name is harmless.
@@ -76,7 +84,7 @@ impl Consensus {
         })
     }
 
-    /// Adds an agent; only on the leader. It becomes a learner first, and then a voter if there are fewer
+    /// Adds an agent for an operator; only on the leader. It becomes a learner first, and then a voter if there are fewer
     /// than wanted. If there are enough learners, it stays a client. Adding a member
     /// again is harmless and completes an interrupted addition.
     ///
@@ -87,17 +95,27 @@ impl Consensus {
     /// stays.
     pub async fn add_member(&self, member: Member) -> Result<Part, MembershipError> {
         let tenure = self.tenure(&member.node_id);
-        self.add_member_with(member, tenure).await
+        self.add(member, tenure, Asker::Operator).await
     }
 
-    /// Like [`Consensus::add_member`], for an agent that says how long it stays.
+    /// Like [`Consensus::add_member`], for an agent that asks itself and says how long it stays. It becomes the second voter
+    /// only together with a third.
     ///
     /// # Errors
     /// As [`Consensus::add_member`].
-    pub fn add_member_with(
+    pub async fn add_newcomer(
+        &self,
+        member: Member,
+        tenure: Tenure,
+    ) -> Result<Part, MembershipError> {
+        self.add(member, tenure, Asker::Newcomer).await
+    }
+
+    fn add(
         &self,
         mut member: Member,
         tenure: Tenure,
+        asker: Asker,
     ) -> BoxFuture<'_, Result<Part, MembershipError>> {
         Box::pin(async move {
             // Allows one change at a time; openraft would refuse a second one.
@@ -113,7 +131,6 @@ impl Consensus {
             // While one raft id of an agent replaces another, both have its name.
             let known = named.max_by_key(|(id, _)| **id == raft_id);
             let known = known.map(|(id, known)| (*id, known.clone()));
-            let wanted = self.inner.voters.wanted.get();
             let former =
                 former.filter(|former| membership.voter_ids().any(|voter| voter == *former));
             former.map_or(Ok(()), |former| self.must_be_silent(former))?;
@@ -156,17 +173,45 @@ impl Consensus {
             if let Some(former) = former {
                 return self.succeed(former, raft_id).await;
             }
-            let voters = self.status().voters;
-            if voters.len() >= wanted
-                || !may_vote(tenure, voters.iter().map(|it| self.tenure(&it.node_id)))
-            {
-                return Ok(Part::Learner);
-            }
-            self.wait_caught_up(raft_id).await?;
-            self.announce_change(None, false).await?;
-            self.change(ChangeMembers::AddVoterIds(BTreeSet::from([raft_id])), true).await?;
-            Ok(Part::Voter)
+            self.give_vote(raft_id, tenure, asker).await
         })
+    }
+
+    /// Makes a learner a voter, if one is missing.
+    async fn give_vote(
+        &self,
+        learner: u64,
+        tenure: Tenure,
+        asker: Asker,
+    ) -> Result<Part, MembershipError> {
+        let voters = self.status().voters;
+        let tenures = Vec::from_iter(voters.iter().map(|voter| self.tenure(&voter.node_id)));
+        if voters.len() >= self.inner.voters.wanted.get()
+            || !may_vote(tenure, tenures.iter().copied())
+        {
+            return Ok(Part::Learner);
+        }
+        self.wait_caught_up(learner).await?;
+        let mut new_voters = BTreeSet::from([learner]);
+        if asker == Asker::Newcomer && needs_partner(tenure, &tenures) {
+            let Some(partner) = self.partner_of(learner, tenure) else { return Ok(Part::Learner) };
+            new_voters.insert(partner);
+        }
+        self.announce_change(None, false).await?;
+        self.change(ChangeMembers::AddVoterIds(new_voters), true).await?;
+        Ok(Part::Voter)
+    }
+
+    /// Another learner that is well, and stays at least as long.
+    fn partner_of(&self, learner: u64, tenure: Tenure) -> Option<u64> {
+        let rules = self.inner.voters.rules;
+        let fits = |other: &MemberProgress| {
+            !other.votes
+                && other.raft_id != learner
+                && self.tenure(&other.member.node_id) <= tenure
+                && rules.is_well(other.silent_for.map(Span::from), other.behind)
+        };
+        self.electorate()?.members.into_iter().find(fits).map(|partner| partner.raft_id)
     }
 
     /// Checks that no agent still votes with a Raft id that was given up.

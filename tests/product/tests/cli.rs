@@ -70,7 +70,8 @@ async fn one_agent_with(dir: &Path, slots: usize, flags: &[String]) -> (Cluster,
 async fn agents(dir: &Path, count: usize, slots: usize, flags: &[String]) -> (Cluster, String) {
     let cluster =
         Cluster::start_with(Binaries::locate(None).unwrap(), dir, count, slots, flags).unwrap();
-    cluster.wait_until_agreed(count, AGREE_LIMIT).await.unwrap();
+    let voters = if count == 2 { 1 } else { count };
+    cluster.wait_until_agreed(voters, AGREE_LIMIT).await.unwrap();
     let address = cluster.agents[0].http.clone();
     (cluster, address)
 }

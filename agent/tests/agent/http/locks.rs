@@ -180,7 +180,9 @@ async fn a_lock_that_is_granted_while_its_caller_goes_away_is_given_back() {
     let first = spawn("--node-id n1", TempDir::new().unwrap()).await;
     let join = format!("--node-id n2 --join {}", first.address);
     let second = spawn(&join, TempDir::new().unwrap()).await;
+    let members = format!("http://{}/cluster/members", first.address);
     until("both vote", || async {
+        http().post(&members).json(&json!({ "node_id": "n2" })).send().await.ok()?;
         let status = second.get("/status").await?;
         (status["voter_node_ids"].as_array()?.len() == 2).then_some(())
     })

@@ -301,6 +301,7 @@ async fn a_follower_shows_pages_with_and_without_a_leader() {
     let leader = start("--slots 0 --token s3cret --node-id n1").await;
     let join = format!("--slots 0 --token s3cret --node-id n2 --join {}", leader.address);
     let follower = start(&join).await;
+    leader.post("/cluster/members", &json!({ "node_id": "n2" })).await.ok();
     until("both vote", || async {
         let status = follower.get("/status").await.ok();
         (status["voter_node_ids"].as_array()?.len() == 2).then_some(())

@@ -59,9 +59,34 @@ async fn a_laptop_takes_the_vote_of_rented_machines_and_outlives_them() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_second_machine_keeps_copies_and_its_loss_stops_nothing() {
+    let head = member("head", "", None, "voter").await;
+    let second = member("second", "", Some(&head), "learner").await;
+    let stored = send(head.request(Method::POST, "/data?name=model").body("weights")).await.ok();
+    let blob = format!("/data/{}", stored["digest"].as_str().unwrap());
+    until("both have the blob", || async {
+        (head.get(&blob).await.json()["holders"] == json!(["head", "second"])).then_some(())
+    })
+    .await;
+    second.stop().await;
+    assert_eq!(head.post("/work/add", &json!({})).await.ok()["status"], "added");
+    head.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_second_machine_takes_the_vote_of_a_head_that_leaves() {
+    let head = member("head", "", None, "voter").await;
+    let second = member("second", "", Some(&head), "learner").await;
+    tell_to_leave(&second, "head").await;
+    head.left().await;
+    assert_eq!(second.post("/work/add", &json!({})).await.ok()["status"], "added");
+    second.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn voters_that_leave_together_hand_over_votes_and_blobs_and_may_return() {
     let a = member("a", "", None, "voter").await;
-    let b = member("b", "", Some(&a), "voter").await;
+    let b = member("b", "", Some(&a), "learner").await;
     let stored = send(a.request(Method::POST, "/data?name=model").body("weights")).await.ok();
     let home = member("home", "", Some(&a), "voter").await;
     tell_to_leave(&home, "a").await;
@@ -72,7 +97,12 @@ async fn voters_that_leave_together_hand_over_votes_and_blobs_and_may_return() {
     assert_eq!(home.get("/nodes").await.ok()["drained"], json!([]));
 
     let back = hasty("a", "--slots 0", Some(&home), directory).await;
-    until_part(&home, "a", Some("voter")).await;
+    until_part(&home, "a", Some("learner")).await;
+    until("the operator's wish is granted", || async {
+        let added = home.post("/cluster/members", &json!({ "node_id": "a" })).await;
+        (added.json()["part"] == "voter").then_some(())
+    })
+    .await;
     until("the change is complete", || async {
         (back.post("/work/add", &json!({})).await.status == 200).then_some(())
     })
@@ -146,7 +176,7 @@ async fn without_a_cluster_only_the_holder_of_an_only_copy_stays() {
 /// Three voters and an idle client with a blob. The two voters that die are the only ones that had a copy.
 async fn outlives_majority(has_survivor_room: bool) -> (Running, Running, String) {
     let first = member("first", "", None, "voter").await;
-    let second = member("second", "", Some(&first), "voter").await;
+    let second = member("second", "", Some(&first), "learner").await;
     first.post("/raft/lock/keep.rented", &json!({})).await.ok();
     let flags = "--client --slots 0 --exit-when-idle 10s";
     let rented = hasty("rented", flags, Some(&first), TempDir::new().unwrap()).await;

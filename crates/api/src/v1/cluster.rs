@@ -57,7 +57,7 @@ pub(crate) async fn join(
             let member = Member { node_id, raft_address, http_address, zone: None };
             tracing::info!(node_id = %member.node_id, raft_address = member.raft_address, "taking in");
             let tenure = if temporary { Tenure::Temporary } else { Tenure::Lasting };
-            part(app.requests.replica()?.add_member_with(member, tenure).await.map_err(refused)?)
+            part(app.requests.replica()?.add_newcomer(member, tenure).await.map_err(refused)?)
         }
     };
     let mut seeds = app.requests.gossip.members();

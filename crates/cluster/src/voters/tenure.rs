@@ -24,6 +24,13 @@ pub fn may_vote(tenure: Tenure, mut voters: impl Iterator<Item = Tenure>) -> boo
     tenure != Tenure::Leaving && voters.all(|voter| tenure <= voter)
 }
 
+/// Whether a member may vote only together with a further one, since two voters stop when either fails. That does not hold
+/// for one that stays longer than the only voter, and so takes its place.
+#[must_use]
+pub fn needs_partner(tenure: Tenure, voters: &[Tenure]) -> bool {
+    matches!(voters, [only] if *only <= tenure)
+}
+
 /// The next change that the members' tenures call for.
 pub(super) fn next_step(rules: &Rules, view: &LeaderView) -> Option<Decision> {
     let due = voters(view).filter(|voter| must_give_up(rules, view, voter));

@@ -338,7 +338,7 @@ async fn a_silent_cluster_is_not_forked() {
     new.logs("--restore waits").await;
     living.program.signal(Signal::CONT).unwrap();
     new.logs("--restore has no effect").await;
-    living.shows("cluster members", "2 of 3 voters").await;
+    living.shows("cluster members", "the learner votes once a third agent can").await;
 }
 
 /// The chart gives all voters the same flags. Here `127.1` is the name of the first pod, for the same address.

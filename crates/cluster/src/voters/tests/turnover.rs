@@ -56,6 +56,15 @@ fn settled(letters: &str, wanted: usize) -> LeaderView {
 fn votes_go_to_the_members_that_stay_longest() {
     for (letters, wanted, expected) in [
         ("Ltt", 3, &[1][..]),
+        ("Ll", 3, &[1]),
+        ("Llt", 3, &[1]),
+        ("Lld", 3, &[1]),
+        ("Lll", 3, &[1, 2, 3]),
+        ("LL", 3, &[1, 2]),
+        ("Tt", 3, &[1]),
+        ("Tl", 3, &[2]),
+        ("Gl", 3, &[2]),
+        ("Gt", 3, &[2]),
         ("LLt", 3, &[1, 2]),
         ("Ttt", 3, &[1, 2, 3]),
         ("TTTl", 3, &[4]),
