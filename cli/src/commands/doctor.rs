@@ -3,6 +3,7 @@
 mod cluster;
 mod kubernetes;
 mod trial;
+mod voters;
 
 use std::error::Error;
 use std::process::ExitCode;
@@ -92,7 +93,9 @@ async fn of_cluster(
 ) -> Result<Vec<Finding>, Failure> {
     let is_wanted = |node: &String| flags.node.as_ref().is_none_or(|only| only == node);
     let mut findings = cluster::of_status(status);
-    if let Some(store) = super::status::store(client, status).await {
+    let store = super::status::store(client, status).await;
+    let has_backup = store.as_ref().is_some_and(|store| store.last_backup.is_some());
+    if let Some(store) = store {
         findings.extend(store.location.is_some().then(|| cluster::of_store(&store)));
         findings.extend(store.damaged.iter().map(cluster::of_damage));
         findings.extend(store.at_risk.map(|it| cluster::of_blobs(it, status)));
@@ -102,6 +105,7 @@ async fn of_cluster(
     );
     let (nodes, members) = tokio::join!(client.get::<Nodes>("/nodes"), client.members());
     findings.extend(members.iter().flat_map(cluster::of_members));
+    findings.extend(members.iter().flat_map(|members| voters::losses(members, has_backup)));
     let with_capacity = nodes.as_ref().map(|nodes| nodes.nodes.as_slice()).unwrap_or_default();
     findings.extend(cluster::of_absent(status, with_capacity, json || flags.node.is_some()));
     match nodes {
