@@ -16,6 +16,7 @@ use ringrift_client::ClientError;
 use ringrift_consensus::{Consensus, ConsensusConfig, ConsensusError};
 use ringrift_core::command::FORMAT;
 use ringrift_core::id::NodeId;
+use ringrift_net::detours::Detours;
 use ringrift_net::gossip::{Gossip, GossipConfig, GossipError, Mode};
 use ringrift_net::peers::Peers;
 use ringrift_node::cluster::clones::{self, ClonedDirectory};
@@ -223,6 +224,7 @@ struct Base {
     http_listen: SocketAddr,
     /// It stays open during the change, since the leader ends the claims of a node that refuses connections.
     listener: std::net::TcpListener,
+    detours: Detours,
 }
 
 impl Agent {
@@ -251,7 +253,14 @@ impl Agent {
                 .map_err(RunError::Restore)?;
         }
         let (listener, http_listen) = port.listen()?;
-        let base = Base { node_id, data_dir, authenticator, http_listen, listener };
+        let base = Base {
+            node_id,
+            data_dir,
+            authenticator,
+            http_listen,
+            listener,
+            detours: Detours::default(),
+        };
         let shells = base.open_shells(&config).await?;
         let swim_address = shells.requests.gossip.advertised_address();
         let work = Work::new(
@@ -320,7 +329,7 @@ impl Agent {
 impl Base {
     /// Opens the log, unless the agent is a client, and gossip.
     async fn open_shells(&self, config: &Config) -> Result<Shells, RunError> {
-        let Self { node_id, data_dir, authenticator, http_listen, listener: _ } = self;
+        let Self { node_id, data_dir, authenticator, http_listen, listener: _, detours } = self;
         let clock = authenticator.clock();
         let chance = getrandom::u64().map_err(|error| system("draw random numbers", &error))?;
         let http_address = config.advertise.http_address(http_listen.port());
@@ -329,7 +338,8 @@ impl Base {
             open_consensus(config, data_dir, node_id, &http_address, authenticator, clock).await?;
         let generation = data_dir.next_generation(clock.wall().0);
         let peers = Peers::new(authenticator.clone(), config.membership)
-            .map_err(|error| system("set up an HTTP client", &error))?;
+            .map_err(|error| system("set up an HTTP client", &error))?
+            .with_detours(detours.clone());
         let gossip =
             start_gossip(config, node_id, &http_address, consensus.as_ref(), generation, &peers)
                 .await;

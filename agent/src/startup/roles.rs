@@ -213,7 +213,7 @@ impl Service {
         let refused = CancellationToken::new();
         let enough = refused.clone();
         let stop = stops.duties.clone();
-        let ready = ready::announce(app.clone(), config.clone(), offer.clone(), base.http_listen);
+        let ready = ready::settle(app.clone(), config.clone(), offer.clone(), base.http_listen);
         tasks.spawn(Part::Joining, async move {
             match joiner.run(stop.clone()).await? {
                 Entered::Settled => stop.run_until_cancelled(ready).await.unwrap_or(()),

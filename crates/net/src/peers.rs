@@ -17,11 +17,14 @@ use ringrift_auth::Authenticator;
 use ringrift_client::root_cause;
 use ringrift_cluster::breaker::{Breakers, Circuit};
 use ringrift_cluster::membership::Profile;
+use ringrift_core::id::NodeId;
+use ringrift_wire::NODE_HEADER;
 use ringrift_wire::problem::Problem;
 use serde::de::DeserializeOwned;
 
 use self::multiplex::{ConnectionState, SharedConnections};
 use super::connect_timeout::ConnectTimeout;
+use super::detours::Detours;
 
 /// A machine that vanished does not refuse a connection; it stays silent. The wait for it is a tenth of the failure timeout,
 /// so that slow links need one setting, and at least this.
@@ -58,6 +61,7 @@ pub struct Peers {
     authenticator: Authenticator,
     breakers: Arc<Mutex<Breakers>>,
     shared: Arc<SharedConnections>,
+    detours: Detours,
 }
 
 /// Why another agent did not reply.
@@ -137,7 +141,7 @@ impl Peers {
 
     /// Whether a question to this address needs no handshake.
     pub fn is_connected(&self, address: &str) -> bool {
-        self.shared.is_open(address)
+        self.shared.is_open(&self.detours.resolve(address))
     }
 
     /// Calls with the certificate that comes from the authenticator's secret.
@@ -167,7 +171,23 @@ impl Peers {
         let http = build(ringrift_client::http(Some(authenticator.trust()))?)?;
         let to_any_node = build(ringrift_client::http_to_any_node(authenticator.trust())?)?;
         let shared = Arc::new(SharedConnections::new(authenticator.trust().clone(), patience));
-        Ok(Self { http, to_any_node, authenticator, breakers: Arc::default(), shared })
+        Ok(Self {
+            http,
+            to_any_node,
+            authenticator,
+            breakers: Arc::default(),
+            shared,
+            detours: Detours::default(),
+        })
+    }
+
+    #[must_use]
+    pub fn with_detours(self, detours: Detours) -> Self {
+        Self { detours, ..self }
+    }
+
+    pub const fn detours(&self) -> &Detours {
+        &self.detours
     }
 
     /// Returns peers that also call nodes with an identity. Such a node may lie, so it gets no requests for the leader.
@@ -204,8 +224,7 @@ impl Peers {
         path: &str,
         fill: impl FnOnce(RequestBuilder) -> RequestBuilder,
     ) -> Result<Response, Lost> {
-        let outcome =
-            fill(self.http.request(method, format!("https://{address}{path}"))).send().await;
+        let outcome = fill(self.http.request(method, self.url(address, path))).send().await;
         let timed_out = outcome.as_ref().is_err_and(reqwest::Error::is_timeout);
         self.record(address, timed_out);
         Ok(outcome?)
@@ -230,7 +249,7 @@ impl Peers {
                 let alone = self.send(method, address, path, |it| it.headers(headers).body(body));
                 return whole_reply(Box::pin(alone).await?).await;
             };
-            let request = Request::builder().method(method).uri(format!("https://{address}{path}"));
+            let request = Request::builder().method(method).uri(self.url(address, path));
             let mut request =
                 request.body(body.into()).map_err(|it| Lost::Unsent(it.to_string()))?;
             *request.headers_mut() = headers;
@@ -254,7 +273,7 @@ impl Peers {
     /// `None` if the agent has no HTTP/2. An open circuit only ends the wait for a connection: a slow leader lets short
     /// questions time out, and must still get the heartbeats.
     async fn shared_sender(&self, address: &str) -> Result<Option<SendRequest<Body>>, Lost> {
-        let mut state = self.shared.to(address);
+        let mut state = self.shared.to(&self.detours.resolve(address));
         let is_new =
             matches!(*state.borrow(), ConnectionState::Connecting | ConnectionState::Overdue);
         if is_new {
@@ -277,6 +296,10 @@ impl Peers {
         }
     }
 
+    fn url(&self, address: &str, path: &str) -> String {
+        format!("https://{}{path}", self.detours.resolve(address))
+    }
+
     fn admit(&self, address: &str) -> Result<(), Lost> {
         if self.breakers().allows(address, self.authenticator.clock().monotonic()) {
             return Ok(());
@@ -291,6 +314,11 @@ impl Peers {
     fn breakers(&self) -> MutexGuard<'_, Breakers> {
         self.breakers.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// The agent that a reply comes from.
+pub fn answerer(headers: &HeaderMap) -> Option<NodeId> {
+    headers.get(NODE_HEADER)?.to_str().ok()?.parse().ok()
 }
 
 /// A reply whose body has arrived.

@@ -167,10 +167,18 @@ pub async fn keep_streams<F>(
     let stream_to = |address: String| async move {
         let served =
             async { serve(open(peers, &address, node_id).await.map_err(io::Error::other)?).await };
-        if let Err(error) = served.await {
-            tracing::debug!(address, %error, "a stream to a replica ended");
+        let attempt = async {
+            if let Err(error) = served.await {
+                tracing::debug!(address, %error, "a stream to a replica ended");
+            }
+            tokio::time::sleep(REOPEN_PAUSE).await;
+        };
+        // Claims take a new way at once, and the output of their tasks needs the stream.
+        tokio::select! {
+            biased;
+            () = peers.detours().changed(&address) => {}
+            () = attempt => {}
         }
-        tokio::time::sleep(REOPEN_PAUSE).await;
         address
     };
     let mut streams = FuturesUnordered::new();

@@ -18,7 +18,7 @@ use ringrift_consensus::{Consensus, Leadership};
 use ringrift_core::access::Principal;
 use ringrift_core::id::NodeId;
 use ringrift_net::gossip::{Link, State as MemberState};
-use ringrift_net::peers::{ASK_TIMEOUT, Lost, WholeReply, whole_reply};
+use ringrift_net::peers::{ASK_TIMEOUT, Lost, WholeReply, answerer, whole_reply};
 use ringrift_node::requests::failure::Failure;
 use ringrift_node::requests::over_http::Untouched;
 use ringrift_wire::problem::Code;
@@ -358,11 +358,6 @@ pub(crate) async fn answers_at(app: &AppState, node_id: &NodeId, http_address: &
         .send_ignoring_breaker(Method::GET, http_address, "/health", |it| it.timeout(ASK_TIMEOUT))
         .await;
     reply.is_ok_and(|reply| answerer(reply.headers()).as_ref() == Some(node_id))
-}
-
-/// The agent that a reply comes from.
-fn answerer(headers: &HeaderMap) -> Option<NodeId> {
-    headers.get(NODE_HEADER)?.to_str().ok()?.parse().ok()
 }
 
 /// Sends a request without a body to a named agent: over its stream if it is behind NAT. Without a `caller`, this agent

@@ -121,6 +121,7 @@ async fn follow_replicas(
         let revoked = keys.revoked.iter().filter_map(|key| fixed_from_hex(key)).collect();
         set(trust, Standing { generations: keys.generations.clone(), revoked });
         if let Some(identity) = &mut identity {
+            let address = peers.detours().resolve(&address);
             identity.keep_fresh(&keys, &address, peers.authenticator()).await;
         }
         tokio::time::sleep(CLIENT_PAUSE).await;
