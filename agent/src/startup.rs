@@ -263,15 +263,7 @@ impl Agent {
         };
         let shells = base.open_shells(&config).await?;
         let swim_address = shells.requests.gossip.advertised_address();
-        let work = Work::new(
-            &config,
-            &base.data_dir,
-            &base.node_id,
-            http_listen,
-            swim_address,
-            &base.authenticator,
-            chance,
-        )?;
+        let work = Work::new(&config, &base, swim_address, chance)?;
         let service = Service::new(shells, config.clone(), &base, &work.offer, None)?;
         Ok(Self { config, base, service, work, identity })
     }

@@ -8,7 +8,6 @@ use std::time::Duration;
 use ringrift_auth::Authenticator;
 use ringrift_blobs::data::Data;
 use ringrift_client::Client;
-use ringrift_core::id::NodeId;
 use ringrift_core::limits;
 use ringrift_hardware::gpus::GpuProbe;
 use ringrift_node::cluster::ssh::SshMachines;
@@ -16,12 +15,11 @@ use ringrift_node::local::capacity::Offer;
 use ringrift_node::local::gpus;
 use ringrift_node::settings::config::{Config, own_address};
 use ringrift_system::clock::Clock;
-use ringrift_system::data_dir::DataDir;
 use ringrift_worker::{AgentEnd, WorkerConfig};
 use tokio::sync::{mpsc, watch};
 
-use super::RunError;
 use super::tasks::{Part, Stops, Tasks};
+use super::{Base, RunError};
 
 /// The worker's patience with its own agent: longer than the longest wait of a claim of its.
 pub(crate) const WORKER_TIMEOUT: Duration = Duration::from_secs(30);
@@ -37,16 +35,15 @@ pub(super) struct Work {
 }
 
 impl Work {
-    /// `http` and `swim` are the addresses of this agent, and `chance` is random.
+    /// `swim` is the address of this agent's gossip, and `chance` is random.
     pub(super) fn new(
         config: &Config,
-        data_dir: &DataDir,
-        node_id: &NodeId,
-        http: SocketAddr,
+        base: &Base,
         swim: SocketAddr,
-        authenticator: &Authenticator,
         chance: u64,
     ) -> Result<Self, RunError> {
+        let Base { node_id, data_dir, authenticator, http_listen, listener: _, detours } = base;
+        let http = *http_listen;
         let clock = authenticator.clock();
         let client = own_client(authenticator, http)?;
         let (gpu_tasks, ended) = mpsc::channel(GPU_TASKS_MAX);
@@ -107,6 +104,7 @@ impl Work {
             swim,
             match_program: config.match_program.clone(),
             authenticator: authenticator.clone(),
+            detours: detours.clone(),
             chance,
         };
         Ok(Self { worker, offer, machines, clock })

@@ -21,6 +21,7 @@ use program::Programs;
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 use ringrift_auth::Authenticator;
+use ringrift_net::detours::Detours;
 use ringrift_net::gossip::{Gossip, GossipConfig, Profile};
 use ringrift_net::peers::Peers;
 use ringrift_system::backoff::Backoff;
@@ -81,6 +82,8 @@ pub struct SshMachines {
     pub swim: SocketAddr,
     pub match_program: Option<PathBuf>,
     pub authenticator: Authenticator,
+    /// This agent calls its tunnels directly, since a firewall may close their ports at its advertised address.
+    pub detours: Detours,
     /// Seed of ports and pauses.
     pub chance: u64,
 }
@@ -184,10 +187,14 @@ impl Machine {
             upstream: format!("127.0.0.1:{back}"),
             secret: self.machines.authenticator.trust().secrets().lines(),
         };
-        match streams.spawn() {
+        let advertised = host_and_port(&self.machines.advertise, here.port());
+        self.machines.detours.add(&advertised, &own_address(here).to_string());
+        let reason = match streams.spawn() {
             Ok(child) => self.hold(child, &settings, here.port()).await,
             Err(error) => format!("{}: {error}", self.machines.ssh.command.join(" ")),
-        }
+        };
+        self.machines.detours.remove(&advertised);
+        reason
     }
 
     /// The command that runs `remote` on the machine.
@@ -293,7 +300,11 @@ impl Machine {
         };
         let peers =
             Peers::new(authenticator.clone(), gossip.profile).map_err(|error| error.to_string())?;
-        let gossip = Gossip::start(gossip, peers).map_err(|error| error.to_string())?;
+        let head = host_and_port(advertise, http.port());
+        let to_head = Detours::default();
+        to_head.add(&head, &own_address(*http).to_string());
+        let gossip = Gossip::start(gossip, peers.with_detours(to_head))
+            .map_err(|error| error.to_string())?;
         let (joining, obstacle) = watch::channel(None);
         let own = Join {
             node_id: node_id.to_string(),
