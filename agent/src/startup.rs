@@ -351,6 +351,7 @@ impl Base {
                 raft_address: consensus.as_ref().map(|it| it.this_member().raft_address.clone()),
             },
             is_temporary: config.is_temporary(),
+            detects_nat: config.detects_nat,
             entry: config.entry.clone(),
             earlier_peers: data_dir.peers(),
             consensus: consensus.clone(),

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use ringrift_api::AppState;
 use ringrift_blobs::data::Data;
+use ringrift_net::gossip::Mode;
 use ringrift_net::peers::Peers;
 use ringrift_node::cluster::identity::OwnIdentity;
 use ringrift_node::cluster::join::{Entered, Joiner, Rediscovery};
@@ -15,6 +16,7 @@ use ringrift_node::local::capacity::Offer;
 use ringrift_node::requests::Requests;
 use ringrift_node::settings::config::{Config, Entry};
 use tokio::net::TcpListener;
+use tokio::sync::Mutex;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::AbortOnDropHandle;
 
@@ -63,12 +65,15 @@ struct Serving {
     stops: Stops,
     /// Cancelled when the leader has no place for this agent in the log.
     refused: CancellationToken,
+    /// Cancelled when the leader cannot call this agent.
+    unreachable: CancellationToken,
     _line: Option<AbortOnDropHandle<()>>,
 }
 
 impl Agent {
     pub(super) async fn serve(self, shutdown: &CancellationToken) -> Result<Exit, RunError> {
-        let Self { config, base, mut service, work, mut identity } = self;
+        let Self { mut config, base, mut service, work, identity } = self;
+        let identity = Arc::new(Mutex::new(identity));
         let offer = work.offer.clone();
         let idle_since = work.idle_since();
         let for_good = work.worker.end.for_good.clone();
@@ -90,10 +95,11 @@ impl Agent {
                 begun: app.requests.clock.monotonic(),
                 standby_from: (service.config.client && !config.client).then_some(standby_from),
             };
-            let mut serving = service.begin(&base, &offer, identity.take());
+            let mut serving = service.begin(&base, &offer, Arc::clone(&identity));
             let change = tokio::select! {
                 () = shutdown.cancelled() => Ok(None),
                 () = serving.refused.cancelled() => Ok(Some(RoleChange::Client)),
+                () = serving.unreachable.cancelled() => Ok(Some(RoleChange::Client)),
                 () = not_admitted(&app.requests), if is_invited => Ok(Some(RoleChange::Client)),
                 change = tenure.run() => Ok(Some(change)),
                 error = serving.tasks.first_failure() => Err(error),
@@ -106,13 +112,25 @@ impl Agent {
                 Ok(None) => break (Ok(Exit::Stopped), app, serving),
                 Err(error) => break (Err(error), app, serving),
             };
-            if is_invited {
+            let is_behind_nat = serving.unreachable.is_cancelled();
+            if is_behind_nat {
+                tracing::info!(
+                    "the leader cannot connect to this agent, so it is a client behind NAT"
+                );
+                config.client = true;
+                config.detects_nat = false;
+                config.membership.mode = Mode::BehindNat;
+            } else if is_invited {
                 tracing::info!("a learner's place is free, taking it");
                 standby_from = app.requests.clock.monotonic() + STANDBY_PAUSE;
             } else {
                 tracing::info!("there are enough voters and learners, continuing as a client");
             }
-            let next = Config { client: !is_invited, ..in_place(&config, &app.requests) };
+            let next = if is_behind_nat {
+                config.clone()
+            } else {
+                Config { client: !is_invited, ..in_place(&config, &app.requests) }
+            };
             app.requests.stopping.cancel();
             tasks::stop_service(&app, &serving.stops, &mut serving.tasks, Duration::ZERO).await;
             service = Service::reopen(next, &base, &offer, &app.port.data).await?;
@@ -159,6 +177,7 @@ fn in_place(config: &Config, requests: &Requests) -> Config {
     Config {
         entry: Entry::Join { addresses, bootstrap: false },
         swim_port: requests.gossip.listen_address().port(),
+        detects_nat: false,
         ..config.clone()
     }
 }
@@ -201,7 +220,12 @@ impl Service {
         }
     }
 
-    fn begin(self, base: &Base, offer: &Offer, identity: Option<OwnIdentity>) -> Serving {
+    fn begin(
+        self,
+        base: &Base,
+        offer: &Offer,
+        identity: Arc<Mutex<Option<OwnIdentity>>>,
+    ) -> Serving {
         let Self { app, config, listener, joiner, line } = self;
         let earlier_peers = joiner.earlier_peers.clone();
         let mut tasks = Tasks::default();
@@ -212,12 +236,15 @@ impl Service {
         });
         let refused = CancellationToken::new();
         let enough = refused.clone();
+        let unreachable = CancellationToken::new();
+        let behind_nat = unreachable.clone();
         let stop = stops.duties.clone();
         let ready = ready::settle(app.clone(), config.clone(), offer.clone(), base.http_listen);
         tasks.spawn(Part::Joining, async move {
             match joiner.run(stop.clone()).await? {
                 Entered::Settled => stop.run_until_cancelled(ready).await.unwrap_or(()),
                 Entered::AsClient => enough.cancel(),
+                Entered::BehindNat => behind_nat.cancel(),
             }
             Ok(())
         });
@@ -246,6 +273,6 @@ impl Service {
             });
             tasks.spawn(Part::Watching, tasks::watch_consensus(consensus, stops.duties.clone()));
         }
-        Serving { tasks, stops, refused, _line: line }
+        Serving { tasks, stops, refused, unreachable, _line: line }
     }
 }

@@ -16,6 +16,7 @@ use ringrift_node::cluster::identity::OwnIdentity;
 use ringrift_node::cluster::{keys, leader, modes};
 use ringrift_node::requests::Requests;
 use ringrift_system::data_dir::{DataDir, DataDirError};
+use tokio::sync::Mutex;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
@@ -185,7 +186,7 @@ pub(super) async fn keep(
     app: AppState,
     data_dir: Arc<DataDir>,
     known: Vec<String>,
-    identity: Option<OwnIdentity>,
+    identity: Arc<Mutex<Option<OwnIdentity>>>,
     stop: CancellationToken,
 ) -> Result<(), RunError> {
     let name_cluster = async {
@@ -203,7 +204,9 @@ pub(super) async fn keep(
     let recoveries =
         report_recoveries(&app.port.own_client, &app.requests.node_id, &app.requests.gossip);
     let modes = modes::follow(&app.requests, &app.port.peers);
-    let keys = keys::follow(&app.requests, &app.port.peers, &known, identity);
+    // The next role of this agent takes it over.
+    let mut identity = identity.lock().await;
+    let keys = keys::follow(&app.requests, &app.port.peers, &known, identity.as_mut());
     let keep_secret = app.port.authenticator.keep(data_dir.path());
     let replica = app.requests.consensus.as_ref();
     let others = async {

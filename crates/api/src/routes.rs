@@ -149,6 +149,7 @@ pub(crate) fn table(app: &AppState) -> OpenApiRouter<AppState> {
         .routes(t.leader(routes!(runs::disown)))
         .routes(t.leader(routes!(runs::owned)))
         .routes(t.leader(routes!(cluster::join)))
+        .routes(t.leader(routes!(cluster::reach)))
         .routes(t.leader(routes!(members::tenure)))
         .routes(t.leader(routes!(members::add)))
         .routes(t.leader(routes!(cluster::transfer)))

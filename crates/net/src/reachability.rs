@@ -1,6 +1,7 @@
-//! Reports advertised addresses that do not work: the leader's, and this agent's own.
+//! Finds advertised addresses that do not work: a newcomer's, the leader's, and this agent's own.
 
 use std::collections::BTreeSet;
+use std::error::Error;
 use std::io;
 use std::net::{IpAddr, UdpSocket};
 use std::time::Duration;
@@ -9,19 +10,40 @@ use futures::StreamExt as _;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use reqwest::Method;
+use ringrift_auth::Authenticator;
 use ringrift_core::id::NodeId;
 use ringrift_system::backoff::Backoff;
 use ringrift_wire::status::ClusterMembers;
 
 use super::gossip::Gossip;
-use super::peers::Peers;
+use super::peers::{Lost, Peers, answerer};
 
 /// Time for the leader's reply on a slow link, and the first pause after a failure.
 const LEADER_TIMEOUT: Duration = Duration::from_secs(3);
+/// Time for a connection to a newcomer: two lost packets on a slow link. Behind a firewall that drops them, joining takes so long.
+const NEWCOMER_TIMEOUT: Duration = Duration::from_secs(5);
 /// The pause doubles up to this, since each failure is logged.
 const PAUSE_MAX: Duration = Duration::from_secs(60);
 /// Time between two checks of this machine's addresses.
 const ADDRESS_INTERVAL: Duration = Duration::from_secs(10);
+
+/// Whether the agent of this name takes connections at this address. One that is only slow to reply does.
+///
+/// # Errors
+/// When no TLS or TCP stack can be set up.
+pub async fn can_call(
+    authenticator: &Authenticator,
+    node: &NodeId,
+    address: &str,
+) -> Result<bool, Box<dyn Error + Send + Sync>> {
+    let peers = Peers::connecting_within(authenticator.clone(), NEWCOMER_TIMEOUT)?.any_node();
+    let reply = peers
+        .send(Method::GET, address, "/health", |request| request.timeout(2 * NEWCOMER_TIMEOUT));
+    Ok(match reply.await {
+        Ok(reply) => answerer(reply.headers()).as_ref() == Some(node),
+        Err(lost) => matches!(lost, Lost::Unanswered(_)),
+    })
+}
 
 /// Waits while the agents of `--join` name a leader that this one cannot reach. A join through a mapped port
 /// succeeds even if the leader advertises its inside port.

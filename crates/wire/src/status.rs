@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 pub use self::members::{
-    AddMember, AddedMember, ClusterMember, ClusterMembers, Join, Joined, Part, RemoveQuery,
+    AddMember, AddedMember, ClusterMember, ClusterMembers, Join, Joined, Part, Reach, RemoveQuery,
     Removed, ReplacementWait, Snapshotted, Transfer, Transferred,
 };
 use crate::limits::NearLimit;

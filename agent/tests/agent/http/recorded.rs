@@ -103,7 +103,7 @@ async fn fuzzed_bodies_cause_no_internal_error() {
         };
         let body: String = lines.skip_while(|line| !line.starts_with('{')).collect();
         // These would call other machines.
-        if !body.is_empty() && !path.starts_with("/cluster/join") {
+        if !body.is_empty() && !path.starts_with("/cluster/join") && path != "/cluster/reach" {
             samples.entry((method, path)).or_default().push(body);
         }
     }

@@ -10,12 +10,13 @@ use ringrift_consensus::{Consensus, Member, MembershipError, Part, TransferError
 use ringrift_core::access::Role;
 use ringrift_core::id::NodeId;
 use ringrift_core::machine::Machine;
+use ringrift_net::reachability;
 use ringrift_node::requests::failure::Failure;
 use ringrift_node::requests::{caller, convert};
 use ringrift_node::settings::config::is_host_and_port;
 use ringrift_wire::problem::{Code, Problem};
 use ringrift_wire::status::{
-    self, Join, Joined, RemoveQuery, Removed, Snapshotted, Transfer, Transferred,
+    self, Join, Joined, Reach, RemoveQuery, Removed, Snapshotted, Transfer, Transferred,
 };
 use ringrift_wire::tenure::JoinQuery;
 
@@ -77,6 +78,23 @@ pub(crate) async fn join(
         swim_seeds: swim_seeds.collect(),
         voters_wanted: app.requests.consensus.as_ref().map(wanted),
     }))
+}
+
+/// Tries to call an agent that is about to join, so that it knows whether it is behind NAT.
+#[utoipa::path(
+    post, path = "/cluster/reach", operation_id = "cluster_reach", tag = "cluster",
+    request_body = Join,
+    responses((status = 200, body = Reach), (status = "default", body = Problem))
+)]
+pub(crate) async fn reach(
+    State(app): State<AppState>,
+    JsonBody(Join { node_id, http_address, swim_address: _, raft_address: _ }): JsonBody<Join>,
+) -> Answer<Reach> {
+    caller::must_be(&node_id)?;
+    let node_id = convert::id("node_id", &node_id)?;
+    host_and_port("http_address", &http_address)?;
+    let reachable = reachability::can_call(&app.port.authenticator, &node_id, &http_address).await;
+    Ok(Json(Reach { reachable: reachable.map_err(|error| Failure::internal(error.to_string()))? }))
 }
 
 /// Refuses a name while another agent bears it. An agent that started again at another address no

@@ -19,7 +19,7 @@ use ringrift_net::gossip::Gossip;
 use ringrift_system::backoff::Backoff;
 use ringrift_system::clock::Clock;
 use ringrift_wire::problem::Code;
-use ringrift_wire::status::{Join, Joined, Part};
+use ringrift_wire::status::{Join, Joined, Part, Reach};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
@@ -64,6 +64,8 @@ pub struct Joiner {
     pub own: Join,
     /// Whether this agent has a known end.
     pub is_temporary: bool,
+    /// Whether it first asks the leader to call it.
+    pub detects_nat: bool,
     /// The flags, for an agent that is part of nothing yet.
     pub entry: Entry,
     /// HTTP addresses of agents that this one knew at earlier starts.
@@ -86,12 +88,16 @@ pub enum Entered {
     Settled,
     /// There are enough voters and learners: it is to go on as a client.
     AsClient,
+    /// The leader cannot call it: it is to join as a client behind NAT.
+    BehindNat,
 }
 
 /// The result of one round of requests.
 enum JoinRound {
     /// The agent at this address took this one in.
     Joined(String, Joined),
+    /// The leader cannot call this agent.
+    Unreachable,
     /// No agent accepted it. `nowhere` is true if no reply showed that a cluster exists. `for_good` is true
     /// if this agent was removed or belongs to another cluster, and `by_name` if its name is the obstacle.
     Refused { reason: String, nowhere: bool, for_good: bool, by_name: bool },
@@ -188,6 +194,7 @@ impl Joiner {
                 JoinRound::Joined(address, joined) => {
                     return Ok(self.settle(address, joined).await);
                 }
+                JoinRound::Unreachable => return Ok(Entered::BehindNat),
                 JoinRound::Refused { reason, nowhere, for_good, by_name } => {
                     let now = self.clock.monotonic();
                     if !self.is_member() && now.saturating_sub(said_at) >= REMINDER_PAUSE {
@@ -277,7 +284,14 @@ impl Joiner {
                 what: "set up an HTTP client",
                 cause: error.to_string(),
             })?;
-            match client.post::<Join, Joined>(join_path(self.is_temporary), &self.own).await {
+            let joined = match self.is_unreachable(&client).await {
+                Ok(true) => return Ok(JoinRound::Unreachable),
+                Ok(false) => {
+                    client.post::<Join, Joined>(join_path(self.is_temporary), &self.own).await
+                }
+                Err(error) => Err(error),
+            };
+            match joined {
                 Ok(joined) => return Ok(JoinRound::Joined(address.clone(), joined)),
                 Err(error) => {
                     nowhere &= shows_no_cluster(&error);
@@ -298,6 +312,22 @@ impl Joiner {
             }
         }
         Ok(JoinRound::Refused { reason: reasons.join("; "), nowhere, for_good, by_name })
+    }
+
+    async fn is_unreachable(&self, client: &Client) -> Result<bool, ClientError> {
+        if !self.detects_nat || self.is_member() || self.is_returning() {
+            return Ok(false);
+        }
+        match client.post::<Join, Reach>("/cluster/reach", &self.own).await {
+            Ok(reach) => Ok(!reach.reachable),
+            // Older agents lack the route.
+            Err(ClientError::Refused(problem))
+                if matches!(problem.code, Code::NotFound | Code::Forbidden) =>
+            {
+                Ok(false)
+            }
+            Err(error) => Err(error),
+        }
     }
 
     async fn settle(&self, address: String, joined: Joined) -> Entered {

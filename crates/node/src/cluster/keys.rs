@@ -60,7 +60,7 @@ pub fn follow<'a>(
     requests: &'a Requests,
     peers: &'a Peers,
     known: &'a [String],
-    identity: Option<OwnIdentity>,
+    identity: Option<&'a mut OwnIdentity>,
 ) -> BoxFuture<'a, Result<(), IdentityError>> {
     Box::pin(async move {
         match &requests.consensus {
@@ -91,7 +91,7 @@ async fn follow_replicas(
     requests: &Requests,
     peers: &Peers,
     known: &[String],
-    mut identity: Option<OwnIdentity>,
+    mut identity: Option<&mut OwnIdentity>,
 ) -> Result<(), IdentityError> {
     let trust = peers.authenticator().trust();
     let mut log_index = 0;

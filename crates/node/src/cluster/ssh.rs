@@ -315,6 +315,7 @@ impl Machine {
         let joiner = Joiner {
             own,
             is_temporary: false,
+            detects_nat: false,
             entry: Entry::Join {
                 addresses: vec![own_address(*http).to_string()],
                 bootstrap: false,

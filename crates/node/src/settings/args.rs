@@ -378,7 +378,7 @@ pub struct MembershipArgs {
     pub swim_enabled: Option<bool>,
 
     /// Other agents cannot connect to this one. It is then a client that sends heartbeats and keeps a stream open to
-    /// the voters. Needs --join
+    /// the voters. Needs --join. A client without --advertise finds this out by itself
     #[arg(long, env = "RINGRIFT_BEHIND_NAT", value_parser = BoolishValueParser::new())]
     pub behind_nat: bool,
 

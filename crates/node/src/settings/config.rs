@@ -108,6 +108,8 @@ pub struct Config {
     pub entry: Entry,
     /// It takes no part in Raft.
     pub client: bool,
+    /// Whether it acts as behind NAT if the leader cannot call it.
+    pub detects_nat: bool,
     /// Tasks at once.
     pub slots: u32,
     /// Whether the slots grow to the number of GPUs that the drivers find.
@@ -193,6 +195,13 @@ impl Config {
         )?;
         let client = args.client || args.membership.behind_nat || join_token.is_some();
         check_client(client, &entry, bootstrap)?;
+        let ssh = ssh::ssh(&args.ssh)?;
+        // An agent on loopback that the leader cannot call could never get the log.
+        let detects_nat = joins
+            && (client || listen.ip().is_loopback())
+            && args.advertise.is_none()
+            && !args.membership.behind_nat
+            && ssh.hosts.is_empty();
         let data_dir = data_dir(args.data_dir.or(default))?;
         Ok(Self {
             node_id: args.node_id.map(|text| node_name(&text)).transpose()?,
@@ -203,6 +212,7 @@ impl Config {
             advertise,
             entry,
             client,
+            detects_nat,
             slots: resources::slots(args.slots, given)?,
             has_slot_per_gpu: args.slots.is_none() && given.gpu_devices.is_none(),
             restarts_within: restarts_within_lease(args.restarts_within)?,
@@ -215,7 +225,7 @@ impl Config {
             store,
             gpu_probe: None,
             gpu_devices: resources::gpu_devices(&args.resources)?,
-            ssh: ssh::ssh(&args.ssh)?,
+            ssh,
             task_user: args.task_user.filter(|it| !it.is_empty()).map(other_user).transpose()?,
             capabilities: capabilities(args.capability)?,
             labels: labels(&args.label)?,

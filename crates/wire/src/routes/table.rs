@@ -9,6 +9,7 @@ use super::{Route, route, settling, waiting};
 
 /// All routes, sorted by path. Those of the queue come first, since most requests are for them.
 pub const ROUTES: &[Route] = &[
+    route("POST", "/cluster/reach", &[Peer], Harmless),
     route("POST", "/work/add", &[SubmitInQueue], WithKeys),
     route("POST", "/work/add_array", &[SubmitInQueue], WithKeys),
     route("POST", "/work/add_batch", &[SubmitInQueue], WithKeys),

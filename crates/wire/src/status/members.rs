@@ -6,7 +6,7 @@ use utoipa::ToSchema;
 
 use super::PeerState;
 
-/// Body of `POST /cluster/join`, from agent to agent.
+/// Body of `POST /cluster/join` and `POST /cluster/reach`, from agent to agent.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Join {
@@ -19,6 +19,13 @@ pub struct Join {
     /// Its Raft address; absent for a client, which takes no part in Raft.
     #[serde(default)]
     pub raft_address: Option<String>,
+}
+
+/// Reply of `POST /cluster/reach`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Reach {
+    /// Whether the leader can connect to the newcomer at its HTTP address.
+    pub reachable: bool,
 }
 
 /// Reply of `POST /cluster/join`.
