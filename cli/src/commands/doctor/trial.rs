@@ -99,6 +99,7 @@ async fn run(client: &Client, task: &Add, is_runner: bool) -> Result<Vec<Finding
         return Ok(vec![without_report(item)]);
     };
     findings.insert(0, Topic::Task.ok(format!("the test task {work_id} ran")));
+    findings.push(fetch_output(client, &work_id).await);
     // Runners share no facts, and only voters measure their clocks.
     if is_runner {
         findings.push(version(build.as_ref(), &of_agent));
@@ -110,6 +111,18 @@ async fn run(client: &Client, task: &Add, is_runner: bool) -> Result<Vec<Finding
         findings.push(Topic::Clock.warning(message, SET_CLOCK));
     }
     Ok(findings)
+}
+
+/// The result came with the node's own call. Output takes a call to the node, as its blobs do.
+async fn fetch_output(client: &Client, work_id: &str) -> Finding {
+    // From 0, the leader would reply with the end of the output that it has itself.
+    match client.download(&format!("/work/{work_id}/logs?from=1"), |_part| Ok(())).await {
+        Ok(_) => Topic::Task.ok("its output was fetched"),
+        Err(error) => Topic::Task.failed(
+            format!("its output cannot be fetched: {error}"),
+            "open the node's HTTP port and check its --advertise, or start it with --behind-nat",
+        ),
+    }
 }
 
 fn without_report(WorkItem { work_id, attempts, error, .. }: WorkItem) -> Finding {
