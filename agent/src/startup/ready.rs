@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 
 use ringrift_api::AppState;
 use ringrift_net::contacts::Contacts;
+use ringrift_net::gossip::Mode;
 use ringrift_net::reachability;
 use ringrift_node::local::capacity::Offer;
 use ringrift_node::settings::config::{Advertised, Config};
@@ -25,6 +26,9 @@ async fn announce(app: &AppState, config: &Config, mut offer: Offer, listen: Soc
     let own = &app.requests.node_id;
     reachability::wait_for_leader(peers, own, config.join_addresses()).await;
     let offers = offer.in_words().await;
+    if app.requests.gossip.profile().mode == Mode::BehindNat {
+        return tracing::info!("ready: offers {offers}");
+    }
     let more = how_to_grow(&config.advertise, listen);
     tracing::info!("ready: offers {offers}. Try: ringrift submit --wait -- echo hello; {more}");
 }
