@@ -13,6 +13,7 @@ use ringrift_node::cluster::join::{Entered, Joiner, Rediscovery};
 use ringrift_node::cluster::leader;
 use ringrift_node::cluster::tenure::{RoleChange, TenureWatch, sign_off};
 use ringrift_node::local::capacity::Offer;
+use ringrift_node::local::spot::SpotNotices;
 use ringrift_node::requests::Requests;
 use ringrift_node::settings::config::{Config, Entry};
 use tokio::net::TcpListener;
@@ -31,6 +32,8 @@ const REOPEN_PAUSE: Duration = Duration::from_millis(50);
 const ADMISSION_TIMEOUT: Duration = Duration::from_secs(8);
 /// Time after an invitation in which a client takes no other, so that one that fails leaves the place to others.
 const STANDBY_PAUSE: Duration = Duration::from_secs(60);
+/// Time for leaving when a signal comes with a spot notice. The rest of its 30 seconds is for a last backup.
+const HANDOVER_AFTER_SIGNAL: Duration = Duration::from_secs(20);
 
 /// Why an agent has stopped without an error.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -77,6 +80,9 @@ impl Agent {
         let offer = work.offer.clone();
         let idle_since = work.idle_since();
         let for_good = work.worker.end.for_good.clone();
+        let noticed =
+            work.notices.as_ref().map(|notices| notices.noticed.clone()).unwrap_or_default();
+        let mut stopped = Box::pin(until_stopped(shutdown, work.notices.clone()));
         let mut working = Tasks::default();
         let work_stops = Stops::default();
         work.begin(&mut working, &work_stops, service.app.port.data.clone());
@@ -92,12 +98,13 @@ impl Agent {
                 data: &app.port.data,
                 own: service.joiner.own.clone(),
                 idle_since: idle_since.clone(),
+                noticed: &noticed,
                 begun: app.requests.clock.monotonic(),
                 standby_from: (service.config.client && !config.client).then_some(standby_from),
             };
             let mut serving = service.begin(&base, &offer, Arc::clone(&identity));
             let change = tokio::select! {
-                () = shutdown.cancelled() => Ok(None),
+                () = &mut stopped => Ok(None),
                 () = serving.refused.cancelled() => Ok(Some(RoleChange::Client)),
                 () = serving.unreachable.cancelled() => Ok(Some(RoleChange::Client)),
                 () = not_admitted(&app.requests), if is_invited => Ok(Some(RoleChange::Client)),
@@ -153,6 +160,16 @@ impl Agent {
         working.end().await;
         tracing::info!("stopped");
         outcome
+    }
+}
+
+/// Google Cloud shuts a machine down together with its notice, and the signal must not cut the handover short.
+async fn until_stopped(shutdown: &CancellationToken, notices: Option<SpotNotices>) {
+    shutdown.cancelled().await;
+    let Some(notices) = notices else { return };
+    let _was_logged = notices.look().await;
+    if notices.noticed.is_cancelled() {
+        tokio::time::sleep(HANDOVER_AFTER_SIGNAL).await;
     }
 }
 

@@ -46,6 +46,8 @@ pub enum Part {
     Offering,
     /// Connections to machines without an agent.
     SshMachines,
+    /// Waiting for the provider to reclaim the machine.
+    SpotNotices,
     /// The leader's duties.
     Duties,
     /// Joining, and making itself known.
@@ -105,6 +107,10 @@ pub(super) async fn stop_service(
     tasks.end().await;
 }
 
+pub(super) fn unasked_end(part: Part) -> RunError {
+    RunError::Fault { part, cause: "nobody asked it to".to_owned() }
+}
+
 type Ended = (Part, Result<(), RunError>);
 
 /// The running tasks. Dropping it ends them all.
@@ -127,9 +133,9 @@ impl Tasks {
     pub(super) async fn first_failure(&mut self) -> RunError {
         while let Some(ended) = self.running.join_next().await {
             match ended {
-                Ok((part @ (Part::Http | Part::Worker), Ok(()))) => {
-                    self.ended.push(part);
-                    return RunError::Fault { part, cause: "nobody asked it to".to_owned() };
+                Ok((Part::Http, Ok(()))) => {
+                    self.ended.push(Part::Http);
+                    return unasked_end(Part::Http);
                 }
                 Ok((part, Ok(()))) => self.ended.push(part),
                 Ok((part, Err(error))) => {

@@ -13,13 +13,14 @@ use ringrift_hardware::gpus::GpuProbe;
 use ringrift_node::cluster::ssh::SshMachines;
 use ringrift_node::local::capacity::Offer;
 use ringrift_node::local::gpus;
+use ringrift_node::local::spot::SpotNotices;
 use ringrift_node::settings::config::{Config, own_address};
 use ringrift_system::clock::Clock;
 use ringrift_worker::{AgentEnd, WorkerConfig};
 use tokio::sync::{mpsc, watch};
 
-use super::tasks::{Part, Stops, Tasks};
-use super::{Base, RunError};
+use super::tasks::{Part, Stops, Tasks, unasked_end};
+use super::{Base, RunError, system};
 
 /// The worker's patience with its own agent: longer than the longest wait of a claim of its.
 pub(crate) const WORKER_TIMEOUT: Duration = Duration::from_secs(30);
@@ -30,6 +31,7 @@ pub(crate) const GPU_TASKS_MAX: usize = 64;
 pub(super) struct Work {
     pub(super) worker: WorkerConfig,
     pub(super) offer: Offer,
+    pub(super) notices: Option<SpotNotices>,
     machines: SshMachines,
     clock: Clock,
 }
@@ -107,7 +109,9 @@ impl Work {
             detours: detours.clone(),
             chance,
         };
-        Ok(Self { worker, offer, machines, clock })
+        let notices = config.spot.clone().map(SpotNotices::new).transpose();
+        let notices = notices.map_err(|error| system("set up an HTTP client", &error))?;
+        Ok(Self { worker, offer, notices, machines, clock })
     }
 
     /// The monotonic time since which the worker has held no item.
@@ -117,11 +121,25 @@ impl Work {
 
     /// Starts the parts.
     pub(super) fn begin(self, tasks: &mut Tasks, stops: &Stops, data: Data) {
-        let Self { mut worker, offer, machines, clock } = self;
+        let Self { mut worker, offer, notices, machines, clock } = self;
+        if let Some(notices) = notices {
+            let for_good = worker.end.for_good.clone();
+            let stop = stops.worker.clone();
+            tasks.spawn(Part::SpotNotices, async move {
+                notices.watch().await;
+                for_good.cancel();
+                stop.cancel();
+                Ok(())
+            });
+        }
         worker.data = Some(Arc::new(data));
         let working =
             ringrift_worker::run(worker, offer.client.clone(), clock, stops.worker.clone());
-        tasks.spawn(Part::Worker, async { Ok(working.await?) });
+        let stop = stops.worker.clone();
+        tasks.spawn(Part::Worker, async move {
+            working.await?;
+            if stop.is_cancelled() { Ok(()) } else { Err(unasked_end(Part::Worker)) }
+        });
         let stop = stops.worker.clone();
         tasks.spawn(Part::SshMachines, async {
             machines.run(stop).await;

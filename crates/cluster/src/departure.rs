@@ -15,8 +15,10 @@ pub struct Lifetime {
     pub time_left: Option<Span>,
     /// Whether the time of `--exit-when-idle` has passed; `None` without that flag.
     pub is_idle: Option<bool>,
-    /// Whether an operator has told it to leave.
+    /// Whether an operator or its provider has told it to leave.
     pub is_told: bool,
+    /// Whether its provider may do so at any time.
+    pub is_spot: bool,
 }
 
 /// The ways in which the cluster depends on an agent.
@@ -54,7 +56,7 @@ impl Lifetime {
         let ends_soon = self.time_left.is_some_and(|left| left <= LEAVES_WITHIN);
         if self.is_told || self.is_idle == Some(true) || ends_soon {
             Tenure::Leaving
-        } else if self.time_left.is_some() || self.is_idle.is_some() {
+        } else if self.time_left.is_some() || self.is_idle.is_some() || self.is_spot {
             Tenure::Temporary
         } else {
             Tenure::Lasting

@@ -296,6 +296,7 @@ impl Worker {
             self.turn(cancel.cancelled()).await;
         }
         self.shut_down().await;
+        self.config.idle_since.send_replace(Some(self.clock.monotonic()));
         leftover.abort();
         sweeping.abort();
         tending.abort();

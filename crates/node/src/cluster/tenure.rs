@@ -20,6 +20,7 @@ use ringrift_wire::tenancy::{Drain, Set};
 use ringrift_wire::tenure::{self as wire, TenureReply, TenureReport};
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
+use tokio_util::sync::CancellationToken;
 
 use super::join::join_path;
 use crate::requests::Requests;
@@ -75,6 +76,8 @@ pub struct TenureWatch<'a> {
     pub own: Join,
     /// The monotonic time since which the worker has held no item.
     pub idle_since: watch::Receiver<Option<Duration>>,
+    /// Cancelled when a spot notice has come.
+    pub noticed: &'a CancellationToken,
     /// The monotonic time from which this client offers to become a learner.
     pub standby_from: Option<Duration>,
     /// The monotonic time at which this role began.
@@ -105,7 +108,8 @@ impl<'a> TenureWatch<'a> {
         Lifetime {
             time_left: self.config.given.until.map(|until| until.since(clock.wall())),
             is_idle: self.config.exit_when_idle.map(|limit| idle_for >= Some(limit)),
-            is_told: leave,
+            is_told: leave || self.noticed.is_cancelled(),
+            is_spot: self.config.spot.is_some(),
         }
     }
 
@@ -186,7 +190,7 @@ impl<'a> TenureWatch<'a> {
             if lifetime.tenure() != Tenure::Leaving {
                 remind_at = None;
                 self.data.cancel_handover();
-                let _either = timeout(REPORT_INTERVAL, news.changed()).await;
+                self.noticed.run_until_cancelled(timeout(REPORT_INTERVAL, news.changed())).await;
                 continue;
             }
             let remind_at = remind_at.get_or_insert_with(|| {

@@ -117,12 +117,26 @@ pub struct Args {
     #[arg(long, env = "RINGRIFT_EXIT_WHEN_IDLE", value_name = "TIME")]
     pub exit_when_idle: Option<String>,
 
+    /// Watch for the notice with which aws, gcp or azure reclaims this spot machine. The agent then evicts its
+    /// tasks, hands its vote and its blobs to others, and exits
+    #[arg(long, env = "RINGRIFT_SPOT_NOTICES", value_name = "PROVIDER")]
+    pub spot_notices: Option<String>,
+
+    /// The provider's metadata service, for --spot-notices
+    #[arg(
+        long,
+        env = "RINGRIFT_SPOT_ENDPOINT",
+        value_name = "URL",
+        default_value = "http://169.254.169.254"
+    )]
+    pub spot_endpoint: String,
+
     /// Exit after this time, such as `2h`, if the agent is due to leave but cannot hand over its vote or its blobs.
     /// They are lost with its disk [default: stay]
     #[arg(long, env = "RINGRIFT_LEAVE_TIMEOUT", value_name = "TIME")]
     pub leave_timeout: Option<String>,
 
-    /// Exit status after leaving for good (--until, --exit-when-idle, `ringrift drain --leave`), by
+    /// Exit status after leaving for good (--until, --exit-when-idle, a spot notice, `ringrift drain --leave`), by
     /// which a service manager knows not to restart the agent
     #[arg(long, env = "RINGRIFT_LEAVE_EXIT_CODE", value_name = "N", default_value_t = 0)]
     pub leave_exit_code: u8,

@@ -6,6 +6,7 @@ mod legacy;
 mod modes;
 pub mod receivers;
 mod resources;
+mod spot;
 mod ssh;
 mod store;
 
@@ -34,6 +35,7 @@ use ringrift_net::limits::WAITS_MAX;
 use ringrift_trust::pin::Pin;
 use ringrift_trust::{Secrets, secret};
 use ringrift_worker::OtherUser;
+pub use spot::{SpotProvider, SpotSettings};
 pub use ssh::{Ssh, SshHost};
 
 use super::args::Args;
@@ -118,6 +120,8 @@ pub struct Config {
     pub restarts_within: Duration,
     /// Time without a task after which it leaves for good.
     pub exit_when_idle: Option<Duration>,
+    /// Where it learns that its machine is being reclaimed.
+    pub spot: Option<SpotSettings>,
     /// Time after which it leaves without a complete handover.
     pub leave_timeout: Option<Duration>,
     /// The capacity given by flags.
@@ -183,6 +187,7 @@ impl Config {
         let given = resources::given(&args.resources)?;
         let bootstrap = args.bootstraps();
         let store = store::settings(&args)?;
+        let spot = spot::settings(&args)?;
         let entry = entry(args.join, bootstrap, args.upstream)?;
         let joins = matches!(entry, Entry::Join { addresses: _, bootstrap: false });
         let default = secret::default_directory(args.xdg_state_home, args.home);
@@ -217,6 +222,7 @@ impl Config {
             has_slot_per_gpu: args.slots.is_none() && given.gpu_devices.is_none(),
             restarts_within: restarts_within_lease(args.restarts_within)?,
             exit_when_idle: resources::idle_time(args.exit_when_idle.as_deref(), &args.ssh)?,
+            spot,
             leave_timeout: resources::time("--leave-timeout", args.leave_timeout.as_deref())?,
             given,
             disk_limit: resources::disk_limit(args.disk_limit, args.legacy_api, &data_dir),
@@ -277,10 +283,10 @@ impl Config {
             .collect()
     }
 
-    /// Whether this agent has a known end.
+    /// Whether this agent expects to end.
     #[must_use]
     pub const fn is_temporary(&self) -> bool {
-        self.given.until.is_some() || self.exit_when_idle.is_some()
+        self.given.until.is_some() || self.exit_when_idle.is_some() || self.spot.is_some()
     }
 
     /// The part of these settings that the node's blobs need.

@@ -1,0 +1,104 @@
+"""Spot machines get the notice of each provider, from stand-ins on loopback that follow the providers' manuals."""
+
+import json
+import signal
+import subprocess
+import threading
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from urllib.parse import parse_qs, urlsplit
+
+from machines import network, wait_for
+
+# It saves when it is evicted, and ends when it finds what it has saved.
+TASK = """cat "$RINGRIFT_CHECKPOINT/saved" && exit
+trap 'echo resumed >"$RINGRIFT_CHECKPOINT/saved"; exit 0' TERM
+touch "$0"
+while :; do sleep 0.1; done"""
+
+
+def aws(request, path, query, has_notice):
+    """An instance that requires IMDSv2."""
+    if (request.command, path) == ("PUT", "/latest/api/token"):
+        seconds = int(request.headers.get("X-aws-ec2-metadata-token-ttl-seconds", 0))
+        return (200, "session") if 1 <= seconds <= 21_600 else (400, "")
+    if request.headers["X-aws-ec2-metadata-token"] != "session":
+        return 401, ""
+    if path == "/latest/meta-data/spot/instance-action" and has_notice:
+        return 200, json.dumps({"action": "terminate", "time": "2017-09-18T08:22:00Z"})
+    return 404, "Not Found"
+
+
+def gcp(request, path, query, has_notice):
+    if request.headers["Metadata-Flavor"] != "Google":
+        return 403, "Missing Metadata-Flavor:Google header."
+    if path == "/computeMetadata/v1/instance/preempted":
+        return 200, "TRUE" if has_notice else "FALSE"
+    return 404, ""
+
+
+def azure(request, path, query, has_notice):
+    """A machine of a scale set, which is also told of a pause and of its neighbour's end."""
+    if request.headers["Metadata"] != "true" or "api-version" not in query:
+        return 400, ""
+    if path == "/metadata/instance/compute/name" and query.get("format") == ["text"]:
+        return 200, "set_1"
+    if path != "/metadata/scheduledevents":
+        return 404, ""
+    coming = [("Freeze", "set_1"), ("Preempt", "set_10"), *([("Preempt", "set_1")] if has_notice else [])]
+    rest = {"ResourceType": "VirtualMachine", "EventStatus": "Scheduled", "NotBefore": "Mon, 11 Apr 2022 22:26:58 GMT"}
+    events = [{"EventId": kind + name, "EventType": kind, "Resources": [name], **rest} for kind, name in coming]
+    return 200, json.dumps({"DocumentIncarnation": len(events), "Events": events})
+
+
+class Handler(BaseHTTPRequestHandler):
+    def do_GET(self):
+        url = urlsplit(self.path)
+        status, body = self.server.provider(self, url.path, parse_qs(url.query), self.server.has_notice)
+        self.send_response(status)
+        self.end_headers()
+        self.wfile.write(body.encode())
+
+    def do_PUT(self):
+        self.do_GET()
+
+    def log_message(self, *_arguments):
+        pass
+
+
+def reclaim(provider, head, spot):
+    """The agent runs in the router's namespace, whose loopback has the stand-in. `spot` is its directory."""
+    server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
+    server.provider = provider
+    server.has_notice = False
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    name = provider.__name__
+    flags = f"--node-id {name} --data-dir {spot / name} --listen 10.1.0.1:8770 --join {head.address} --disk-limit 100"
+    notices = f"--spot-notices {name} --spot-endpoint http://127.0.0.1:{server.server_port} --leave-exit-code 7"
+    with (spot / f"{name}.log").open("wb") as log:
+        agent = subprocess.Popen(["ringrift-agent", *flags.split(), *notices.split()], stdout=log, stderr=log)
+    started = spot / f"{name}.started"
+    head.ringrift("submit", "--scratch", "--run-id", name, "--", "sh", "-c", TASK, str(started))
+    wait_for("the task runs", started.exists)
+    wait_for("the agent watches", lambda: "watching for a spot notice" in (spot / f"{name}.log").read_text())
+    assert agent.poll() is None and name not in head.get("/status")["voter_node_ids"]
+
+    server.has_notice = True
+    if provider is gcp:
+        # Google shuts the machine down at the same time.
+        agent.send_signal(signal.SIGINT)
+    assert agent.wait(30) == 7, (spot / f"{name}.log").read_text()
+    assert f" {name} " not in head.ringrift("nodes")
+    head.ringrift("suspend", name)
+
+
+with network(2) as (head, heir):
+    head.start_agent("--slots", "0")
+    wait_for("the head is healthy", lambda: head.get("/health"))
+    for provider in (aws, gcp, azure):
+        reclaim(provider, head, heir.folder)
+    heir.start_agent()
+    for run in ("aws", "gcp", "azure"):
+        head.ringrift("resume", run)
+        head.ringrift("wait", run)
+        assert head.ringrift("logs", run) == "resumed\n", run
+    print("each machine left at its notice, and its task went on from the checkpoint")
