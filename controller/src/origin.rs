@@ -58,7 +58,7 @@ impl fmt::Display for ValuesRecord {
 pub(crate) struct Origin {
     pub(crate) sources: BTreeSet<Source>,
     pub(crate) values: Option<ValuesRecord>,
-    /// 0 until the runner runs. It grows with each restart of a container, which reads its values again.
+    /// 0 until the runner runs, and once the pod is deleted. It grows with each restart of a container, which reads its values again.
     pub(crate) starts: u32,
     /// Whether the pod may hold values. If not, the kubelet will read them for the next start.
     has_read: bool,
@@ -81,9 +81,11 @@ impl Origin {
             return Self { image: image_of(pod.status.as_ref()), ..Self::default() };
         };
         let annotation = |name| pod.metadata.annotations.as_ref()?.get(name);
-        let is_running = runner_of(status).is_some_and(is_running);
+        // Nothing waits for such a pod, but the kubelet may still start it, and its runner then claims tasks until SIGTERM.
+        let is_deleted = pod.metadata.deletion_timestamp.is_some();
+        let is_running = !is_deleted && runner_of(status).is_some_and(is_running);
         let is_pending = status.phase.as_deref() == Some("Pending");
-        let is_starting = !is_running && is_pending && !is_in_trouble;
+        let is_starting = !is_deleted && !is_running && is_pending && !is_in_trouble;
         let statuses =
             status.init_container_statuses.iter().chain(&status.container_statuses).flatten();
         let restarts: u32 = statuses
@@ -92,13 +94,13 @@ impl Origin {
             .fold(0, u32::saturating_add);
         let mut of_user = statuses.filter(|container| container.name != INSTALLER);
         let has_started = of_user.any(is_running_or_done);
-        let has_read = has_started || is_starting && status.start_time.is_some();
+        let has_read = is_deleted || has_started || is_starting && status.start_time.is_some();
         let sources = sources(spec);
         let mut early =
             spec.init_containers.iter().flatten().filter(|container| container.name != INSTALLER);
         let pulls_early = sources.is_none() || early.any(is_always_pulled);
         let pulls = pulls_early || spec.containers.iter().any(is_always_pulled);
-        let pulled_since = if pulls_early {
+        let pulled_since = if pulls_early || pulls && is_deleted {
             status.start_time.as_ref().map(|time| time.0)
         } else {
             initialized_at(status).filter(|_| pulls)
@@ -256,6 +258,14 @@ mod tests {
                 assert_eq!(stale, [false, true, true]);
             }
         }
+    }
+
+    #[test]
+    fn a_pod_that_is_deleted_while_it_starts_is_stale_and_not_waited_for() {
+        let mut pod = pod("containers", json!({ "envFrom": [{ "secretRef": { "name": "s" } }] }));
+        pod["metadata"]["deletionTimestamp"] = at(11).to_string().into();
+        let origin = origin(pod, false);
+        assert!(origin.is_stale(at(12), Some(8)) && !origin.is_starting);
     }
 
     #[test]

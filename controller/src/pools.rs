@@ -120,8 +120,12 @@ impl Keeper<'_> {
     }
 
     async fn round(&mut self) {
-        let mut pods = self.pods_by_pool();
-        self.context.origins.send_replace(Some(origins(&pods)));
+        let all_pods = self.pods_by_pool();
+        self.context.origins.send_replace(Some(origins(&all_pods)));
+        let mut pods = all_pods.clone();
+        for of_pool in pods.values_mut() {
+            of_pool.retain(|pod| pod.metadata.deletion_timestamp.is_none());
+        }
         let (Pools { cluster_id, pools: mut loads, self_service, unconfirmed }, outage) =
             match self.context.agents.put("/pools", &self.obstacles).await {
                 Ok(pools) => (pools, None),
@@ -148,7 +152,7 @@ impl Keeper<'_> {
         {
             warn!(%error, "cannot give the agents the keys of service accounts from /openid/v1/jwks");
         }
-        self.end_drains(&loads, &pods).await;
+        self.end_drains(&loads, &all_pods).await;
         let images = wanted_images(&loads, &pods);
         if !images.images.is_empty()
             && let Err(error) =
@@ -248,12 +252,10 @@ impl Keeper<'_> {
         reports
     }
 
-    /// The pods that are not being deleted, by the [`full_name`] of their pool.
+    /// The pods, by the [`full_name`] of their pool.
     fn pods_by_pool(&self) -> BTreeMap<String, Vec<Arc<SeenPod>>> {
         let mut pods: BTreeMap<_, Vec<_>> = BTreeMap::new();
-        for pod in
-            self.pods.state().into_iter().filter(|pod| pod.metadata.deletion_timestamp.is_none())
-        {
+        for pod in self.pods.state() {
             pods.entry(format!("{}:{}", namespace_of(&pod.metadata), pod.pool))
                 .or_default()
                 .push(pod);
