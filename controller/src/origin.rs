@@ -81,7 +81,7 @@ impl Origin {
             return Self { image: image_of(pod.status.as_ref()), ..Self::default() };
         };
         let annotation = |name| pod.metadata.annotations.as_ref()?.get(name);
-        // Nothing waits for such a pod, but the kubelet may still start it, and its runner then claims tasks until SIGTERM.
+        // The kubelet may still start a deleted pod, whose runner then claims tasks until SIGTERM. Objects do not wait for it.
         let is_deleted = pod.metadata.deletion_timestamp.is_some();
         let is_running = !is_deleted && runner_of(status).is_some_and(is_running);
         let is_pending = status.phase.as_deref() == Some("Pending");
