@@ -50,7 +50,7 @@ pub struct Args {
     pub raft_port: u16,
 
     /// Host name or address at which other agents reach this one. Add a port if the HTTP port is
-    /// mapped to another one [default: the address of --listen]
+    /// mapped to another one [default: the address of --listen; for 0.0.0.0 or [::], that of the default route]
     #[arg(long, env = "RINGRIFT_ADVERTISE", value_name = "HOST[:PORT]")]
     pub advertise: Option<String>,
 

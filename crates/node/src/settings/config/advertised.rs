@@ -1,10 +1,16 @@
 //! The addresses at which others reach this agent. A provider may map its ports to other ones.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 use std::num::NonZeroU16;
 
 use super::{ConfigError, host_and_port, is_host_and_port, setting};
 use crate::settings::args::Args;
+
+/// Addresses that are reserved for documentation, so that only a default route leads there.
+const ELSEWHERE: [IpAddr; 2] = [
+    IpAddr::V4(Ipv4Addr::new(198, 51, 100, 1)),
+    IpAddr::V6(Ipv6Addr::new(0x2001, 0xdb8, 0, 0, 0, 0, 0, 1)),
+];
 
 /// The host and the ports that an agent tells others. `None` stands for the port that it listens on.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -23,10 +29,14 @@ impl Advertised {
                 setting("--advertise", format!("is {text:?}, not HOST or HOST:PORT"))
             })?,
             None if listen.ip().is_unspecified() => {
-                let problem = format!(
-                    "is missing: other agents cannot reach {listen}; give the host that they should use"
-                );
-                return Err(setting("--advertise", problem));
+                let own = address_of_default_route(listen.ip()).ok_or_else(|| {
+                    let problem = format!(
+                        "is missing: other agents cannot reach {listen}, and this machine has no default route; give the \
+                         host that they should use"
+                    );
+                    setting("--advertise", problem)
+                })?;
+                (own.to_string(), None)
             }
             None => (listen.ip().to_string(), None),
         };
@@ -51,6 +61,15 @@ impl Advertised {
     pub fn raft_address(&self, bound: u16) -> String {
         host_and_port(&self.host, self.raft_port.unwrap_or(bound))
     }
+}
+
+/// Connecting a UDP socket chooses its source address, and sends no packet.
+fn address_of_default_route(wildcard: IpAddr) -> Option<IpAddr> {
+    ELSEWHERE.into_iter().find_map(|elsewhere| {
+        let socket = UdpSocket::bind((wildcard, 0)).ok()?;
+        socket.connect((elsewhere, ringrift_wire::HTTP_PORT)).ok()?;
+        Some(socket.local_addr().ok()?.ip().to_canonical())
+    })
 }
 
 fn split(text: &str) -> Option<(String, Option<u16>)> {

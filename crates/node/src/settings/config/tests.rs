@@ -126,7 +126,6 @@ fn contradictions_name_the_setting() {
         ("--join ftp://a:1", "--join"),
         ("--listen gpu-7:8770", "--listen"),
         ("--listen 127.0.0.1:4321", "--raft-port"),
-        ("--listen 0.0.0.0:8770 --insecure-no-token", "--advertise"),
         ("--advertise a/b", "--advertise"),
         ("--token a --token-file b", "--token-file"),
         ("--token a --insecure-no-token", "--insecure-no-token"),
