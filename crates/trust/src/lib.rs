@@ -25,9 +25,11 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 use identity::{Credentials, NodePublicKey};
 use material::{Basis, Material};
 use pin::Pin;
+use rcgen::PublicKeyData as _;
 pub use secret::{SecretError, Secrets};
 use subtle::ConstantTimeEq as _;
 
@@ -155,6 +157,13 @@ impl Trust {
     #[must_use]
     pub fn pins(&self) -> Vec<Pin> {
         self.now().pins.clone()
+    }
+
+    /// The key of all agents with the secret, as `curl --pinnedpubkey` takes it; `None` without the secret.
+    #[must_use]
+    pub fn key_for_curl(&self) -> Option<String> {
+        let key = self.now().authorities.first()?.server_key.subject_public_key_info();
+        Some(format!("sha256//{}", BASE64_STANDARD.encode(pin::digest_of(&key))))
     }
 
     /// The digest of this agent's key if it is a node with an identity.

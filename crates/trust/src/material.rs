@@ -55,6 +55,8 @@ pub(super) struct Material {
     pub(super) called: Arc<dyn ServerCertVerifier>,
     /// The certificate that this agent shows. `None` for a client that is no agent.
     pub(super) own: Option<Arc<CertifiedKey>>,
+    /// The one that it shows as a server, with the key that curl pins. `None` unless it is an agent with the secret.
+    pub(super) pinned: Option<Arc<CertifiedKey>>,
 }
 
 /// The keys and certificates that are derived from one secret.
@@ -64,6 +66,8 @@ pub(super) struct Authority {
     /// Signs texts for browsers.
     login_key: hmac::Key,
     pub(super) pem: String,
+    /// All agents with the secret serve under it, so a pin of it outlasts restarts and leaders.
+    pub(super) server_key: KeyPair,
     issuer: Issuer<'static, KeyPair>,
 }
 
@@ -90,9 +94,17 @@ impl Material {
                 Some(certified(node.certificate.clone().into(), node.key.clone(), &provider)?)
             }
             (None, Some(authority)) if !names.is_empty() => {
-                Some(authority.certify(names, &provider)?)
+                let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256);
+                let key = key.map_err(TrustError::of("this agent's key"))?;
+                Some(authority.certify(names, &key, &provider)?)
             }
             (None, Some(_) | None) => None,
+        };
+        let pinned = match authorities.first() {
+            Some(authority) if !names.is_empty() => {
+                Some(authority.certify(names, &authority.server_key, &provider)?)
+            }
+            Some(_) | None => None,
         };
         let own_node_key = own.as_ref().and_then(|own| key_of_node(own.cert.first()?));
         let mut gossip_keys =
@@ -102,7 +114,17 @@ impl Material {
                 gossip_keys.push(authority.gossip_key(*generation)?);
             }
         }
-        Ok(Self { basis, authorities, pins, gossip_keys, own_node_key, callers, called, own })
+        Ok(Self {
+            basis,
+            authorities,
+            pins,
+            gossip_keys,
+            own_node_key,
+            callers,
+            called,
+            own,
+            pinned,
+        })
     }
 }
 
@@ -187,6 +209,7 @@ impl Authority {
         Ok(Self {
             pin,
             login_key: hmac::Key::new(hmac::HMAC_SHA256, &derive(&derived, b"login")?),
+            server_key: ed25519(&derive(&derived, b"server")?)?,
             derived,
             pem: certificate.pem(),
             issuer: Issuer::new(params, key),
@@ -218,15 +241,15 @@ impl Authority {
         hex::encode(hmac::sign(&self.login_key, text.as_bytes()))
     }
 
-    /// A certificate for a new key of this agent.
+    /// A certificate for a key of this agent.
     fn certify(
         &self,
         names: &[String],
+        key: &KeyPair,
         provider: &CryptoProvider,
     ) -> Result<Arc<CertifiedKey>, TrustError> {
         let failed = "this agent's certificate";
-        let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).map_err(TrustError::of(failed))?;
-        let signed = agent_params(names).and_then(|params| params.signed_by(&key, &self.issuer));
+        let signed = agent_params(names).and_then(|params| params.signed_by(key, &self.issuer));
         certified(signed.map_err(TrustError::of(failed))?.into(), key.serialize_der(), provider)
     }
 }

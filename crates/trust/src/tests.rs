@@ -88,6 +88,15 @@ fn keys_follow_from_the_secrets_alone() {
     assert_eq!(agent("new\nold").authorities_pem().matches("BEGIN CERTIFICATE").count(), 2);
 }
 
+/// Start-up commands at providers contain it, so it must not change with a release.
+#[test]
+fn the_key_that_curl_pins_follows_from_the_secret_alone() {
+    let pinned = "sha256//hfqM1PIHJ3GFou2tY3mkxpjDCxWQYv/mZQ83ADdqx/Y=";
+    assert_eq!(agent("blue").key_for_curl().as_deref(), Some(pinned));
+    assert_eq!(agent("blue\ngreen").key_for_curl().as_deref(), Some(pinned));
+    assert_ne!(agent("green").key_for_curl().as_deref(), Some(pinned));
+}
+
 #[test]
 fn a_signature_holds_while_its_secret_is_in_force() {
     let signature = agent("old").sign("login");

@@ -165,8 +165,14 @@ pub fn is_other_secret(error: &io::Error) -> bool {
 struct Own(Trust);
 
 impl ResolvesServerCert for Own {
-    fn resolve(&self, _hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
-        self.0.now().own.clone()
+    fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
+        let now = self.0.now();
+        // Browsers lack Ed25519, which is the only kind of key that `ring` derives from a seed.
+        let knows_ed25519 = hello.signature_schemes().contains(&SignatureScheme::ED25519);
+        match &now.pinned {
+            Some(pinned) if knows_ed25519 => Some(Arc::clone(pinned)),
+            Some(_) | None => now.own.clone(),
+        }
     }
 }
 
