@@ -79,6 +79,8 @@ pub struct HttpPort {
     pub data: Data,
     pub archiver: Archiver,
     pub match_program: Option<PathBuf>,
+    /// Where the operator puts the programs for other architectures.
+    foreign_programs: PathBuf,
     /// The binary streams that began here.
     pub streams: Arc<Streams>,
     /// Places for requests in progress.
@@ -142,6 +144,7 @@ impl AppState {
             },
             archiver: Archiver::new(config.store.clone(), data_dir.path(), requests.clock),
             match_program: config.match_program.clone(),
+            foreign_programs: data_dir.path().join("programs"),
             streams: Arc::new(Streams::new()),
             places: observe::Places::new(),
             logins: Places::new(Semaphore::MAX_PERMITS, login::LOGINS_MAX),

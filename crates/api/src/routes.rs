@@ -21,7 +21,7 @@ use crate::middleware::{auth, forward};
 use crate::pages::{self, login};
 use crate::v1::{
     self, access, admin, artifacts, backup, claims, cluster, curves, data, elo, events, games,
-    gossip, health, isolation, limit_usage, locks, logs, members, metrics, modes, namespaces,
+    gossip, health, isolation, join, limit_usage, locks, logs, members, metrics, modes, namespaces,
     notify, optimizations, pools, provenance, queue, queue_settings, raft, relay, reports, runs,
     sessions, stream, swim, tasks, trainings, uploads, wanted, work,
 };
@@ -285,6 +285,8 @@ fn tokens_and_identities(t: &RouteTable) -> OpenApiRouter<AppState> {
         .routes(t.leader(routes!(access::authority)))
         .routes(t.local(routes!(access::pins)))
         .routes(t.leader(routes!(access::rotate)))
+        .routes(t.local(routes!(join::script)))
+        .routes(t.local(routes!(join::program)))
         .routes(t.leader(routes!(access::admit)))
         .routes(t.leader(routes!(access::revoke)))
         .routes(t.leader(routes!(access::renew)))

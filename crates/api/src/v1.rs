@@ -15,6 +15,7 @@ pub(crate) mod games;
 pub(crate) mod gossip;
 pub(crate) mod health;
 pub(crate) mod isolation;
+pub(crate) mod join;
 pub(crate) mod limit_usage;
 pub(crate) mod locks;
 pub mod logs;

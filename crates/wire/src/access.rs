@@ -47,6 +47,9 @@ pub struct MadeToken {
     pub name: String,
     /// The token. The cluster keeps only its digest, so no later request shows it.
     pub token: String,
+    /// For a join token: the agents' key as `curl --pinnedpubkey` takes it, for `GET /join`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pinned_key: Option<String>,
 }
 
 /// A token without its text.

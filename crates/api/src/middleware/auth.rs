@@ -273,6 +273,10 @@ fn token_of_pod(headers: &HeaderMap) -> Option<&str> {
         .find(|token| pod::has_form(token))
 }
 
+fn has_form_of_token(text: &[u8]) -> bool {
+    str::from_utf8(text).is_ok_and(|text| pod::has_form(text) || Pin::of_token(text).is_some())
+}
+
 fn revoked() -> Failure {
     Failure::problem(Code::Unauthorized, "the identity of this node was revoked").at(REVOKED_FIELD)
 }
@@ -341,7 +345,8 @@ pub(crate) async fn check_host(
     // A URI may name a host too, and counts more than the header.
     let in_uri = request.uri().authority().is_none_or(|host| app.port.hosts.knows(host.as_str()));
     let is_own = in_uri && app.port.hosts.allow(request.headers());
-    if is_own {
+    // A new machine calls by any name, and the script tells it only what the TLS handshake does.
+    if is_own || request.uri().path() == "/join" {
         return next.run(request).await;
     }
     let (mut parts, body) = request.into_parts();
@@ -351,8 +356,8 @@ pub(crate) async fn check_host(
                 parts.extensions.insert(Authenticated(shown));
                 return next.run(Request::from_parts(parts, body)).await;
             }
-            // A runner calls by the names of the voters, and must learn what is wrong with its token.
-            Err(failure) if token_of_pod(&parts.headers).is_some() => {
+            // Runners and laptops call by names of their own, and must learn what is wrong with their tokens.
+            Err(failure) if tokens(&parts.headers).any(has_form_of_token) => {
                 return failure.into_response();
             }
             Err(_) => {}

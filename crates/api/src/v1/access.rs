@@ -78,8 +78,13 @@ pub(crate) async fn create_token(
     if let Some(scope) = &principal.queue {
         super::namespaces::confirm(&app, scope).await?;
     }
+    let pinned_key = if matches!(principal.role, Role::Join | Role::JoinMany) {
+        app.port.authenticator.trust().key_for_curl()
+    } else {
+        None
+    };
     change(&app, AccessChange::CreateToken { principal, digest, life }).await?;
-    Ok(Json(MadeToken { name, token }))
+    Ok(Json(MadeToken { name, token, pinned_key }))
 }
 
 /// Ends a token, and returns the others.

@@ -33,7 +33,7 @@ pub enum Right {
     NodeData,
     /// Only for the cluster's secret: a stream would outlive the token that opened it.
     Secret,
-    /// Asking for the identity of a node.
+    /// Asking for the programs and the identity of a node.
     Join,
 }
 

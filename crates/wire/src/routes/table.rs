@@ -119,6 +119,8 @@ pub const ROUTES: &[Route] = &[
     route("GET", "/health", &[Open], Harmless),
     route("POST", "/improvement/start", &[Submit], WithRunId),
     route("GET", "/improvement/status", &[View], Harmless),
+    route("GET", "/join", &[Open], Harmless),
+    route("GET", "/join/{architecture}/{program}", &[Join], Harmless),
     route("GET", "/metrics", &[Open], Harmless),
     route("GET", "/namespaces", &[View], Harmless),
     route("DELETE", "/namespaces/{namespace}", &[Operate], Never),
