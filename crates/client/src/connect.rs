@@ -5,7 +5,7 @@ use std::io;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use ringrift_trust::tls::is_other_secret;
+use ringrift_trust::tls::{is_other_secret, no_agent};
 use ringrift_trust::{Secrets, Trust, TrustError};
 
 /// An unused connection is closed by its client after this time. Agents close it a little later, so that
@@ -44,7 +44,7 @@ pub fn http_to_any_node(trust: &Trust) -> Result<reqwest::ClientBuilder, TrustEr
     Ok(with_tls((*trust.client_of_any_node()?).clone()))
 }
 
-fn with_tls(tls: impl std::any::Any) -> reqwest::ClientBuilder {
+pub(crate) fn with_tls(tls: impl std::any::Any) -> reqwest::ClientBuilder {
     let builder = reqwest::Client::builder().tls_backend_preconfigured(tls);
     // No agent redirects. A node that did could have the caller ask another agent with its certificate.
     builder.redirect(reqwest::redirect::Policy::none()).no_proxy().pool_idle_timeout(IDLE_MAX)
@@ -76,14 +76,35 @@ pub(crate) fn url(address: &str, has_secret: bool) -> String {
 pub fn root_cause(error: &(dyn Error + 'static)) -> String {
     let mut cause = error;
     loop {
-        if cause.downcast_ref::<io::Error>().is_some_and(is_other_secret) {
+        let of_system = cause.downcast_ref::<io::Error>();
+        if of_system.is_some_and(is_other_secret) {
             return OTHER_SECRET.to_owned();
+        }
+        if let Some(reason) = of_system.and_then(no_agent) {
+            return reason.to_string();
+        }
+        if let Some(reason) = fault_of_proxy(cause) {
+            return reason;
         }
         match cause.source() {
             Some(deeper) => cause = deeper,
             None => return cause.to_string(),
         }
     }
+}
+
+/// The library does not export the type of these errors.
+fn fault_of_proxy(error: &(dyn Error + 'static)) -> Option<String> {
+    let text = error.to_string();
+    Some(match (text.strip_prefix("tunnel error: ")?, error.source()) {
+        (_, Some(cause)) => format!("cannot connect to the proxy: {}", root_cause(cause)),
+        ("proxy authorization required", None) => {
+            "the proxy asks for a valid login, as in http://USER:PASSWORD@HOST:PORT".to_owned()
+        }
+        (_, None) => "the proxy cannot reach that address, or refuses the tunnel; many allow only \
+                      port 443"
+            .to_owned(),
+    })
 }
 
 #[cfg(test)]

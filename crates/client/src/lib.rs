@@ -9,6 +9,7 @@ mod calls;
 pub mod checkpoint;
 pub(crate) mod connect;
 mod error;
+mod network;
 mod pod;
 mod session;
 pub mod stream;
@@ -24,8 +25,9 @@ use bytes::Bytes;
 pub use connect::{OTHER_SECRET, Transport, http, http_to_any_node, root_cause};
 pub use error::ClientError;
 use futures::future::BoxFuture;
+pub use network::{Network, Proxy, through};
 use reqwest::Method;
-use ringrift_trust::Trust;
+use ringrift_trust::{Trust, TrustError};
 use ringrift_wire::problem::{Code, Problem};
 use ringrift_wire::routes::{self, Repeat};
 use ringrift_wire::tenancy::Session;
@@ -154,6 +156,19 @@ impl Client {
         token: Option<String>,
         timeout: Duration,
     ) -> Result<Self, ClientError> {
+        Self::over(&Network::default(), addresses, token, timeout)
+    }
+
+    /// As [`Client::new`], with a proxy or the authorities of a gateway.
+    ///
+    /// # Errors
+    /// As [`Client::new`].
+    pub fn over(
+        network: &Network,
+        addresses: &[String],
+        token: Option<String>,
+        timeout: Duration,
+    ) -> Result<Self, ClientError> {
         let unreachable =
             |cause: String| ClientError::Unreachable { tried: addresses.join(", "), cause };
         let trust = connect::trust(token.as_deref());
@@ -161,7 +176,8 @@ impl Client {
         let url = |address: &String| connect::url(address, trust.is_some());
         let urls = addresses.iter().map(url).collect();
         let token = trust.as_ref().map(|trust| trust.secrets().token().to_owned());
-        Self::of(urls, trust.as_ref(), token, timeout, connect::IDLE_MAX)
+        let http = network.http(addresses, trust.as_ref());
+        Self::of(urls, http, token, timeout, connect::IDLE_MAX)
     }
 
     /// A client by which an agent calls others, `host:port` each. Both sides know each other by their
@@ -174,8 +190,22 @@ impl Client {
         trust: &Trust,
         timeout: Duration,
     ) -> Result<Self, ClientError> {
+        Self::of_agent_behind(None, addresses, trust, timeout)
+    }
+
+    /// As [`Client::of_agent`], through a proxy if there is one.
+    ///
+    /// # Errors
+    /// As [`Client::new`].
+    pub fn of_agent_behind(
+        proxy: Option<&Proxy>,
+        addresses: &[String],
+        trust: &Trust,
+        timeout: Duration,
+    ) -> Result<Self, ClientError> {
         let urls = addresses.iter().map(|address| format!("https://{address}")).collect();
-        Self::of(urls, Some(trust), None, timeout, connect::IDLE_MAX)
+        let http = connect::http(Some(trust)).map(|builder| through(proxy, builder));
+        Self::of(urls, http, None, timeout, connect::IDLE_MAX)
     }
 
     /// As [`Client::of_agent`], for an agent that calls itself.
@@ -189,7 +219,7 @@ impl Client {
     ) -> Result<Self, ClientError> {
         Self::of(
             [format!("https://{address}")].into(),
-            Some(trust),
+            connect::http(Some(trust)),
             None,
             timeout,
             connect::OWN_IDLE_MAX,
@@ -198,7 +228,7 @@ impl Client {
 
     fn of(
         addresses: Arc<[String]>,
-        trust: Option<&Trust>,
+        http: Result<reqwest::ClientBuilder, TrustError>,
         token: Option<String>,
         timeout: Duration,
         idle_max: Duration,
@@ -208,7 +238,7 @@ impl Client {
         if addresses.is_empty() {
             return Err(unreachable("no address was given".to_owned()));
         }
-        let http = connect::http(trust).map_err(|error| unreachable(error.to_string()))?;
+        let http = http.map_err(|error| unreachable(error.to_string()))?;
         let http = http
             .connect_timeout(CONNECT_TIMEOUT)
             .timeout(timeout)

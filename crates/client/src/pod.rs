@@ -21,7 +21,13 @@ impl Client {
         timeout: Duration,
     ) -> Result<Self, ClientError> {
         let urls = addresses.iter().map(|address| connect::url(address, trust.is_some())).collect();
-        Self::of(urls, trust, trust.map(|_| token), timeout, crate::connect::IDLE_MAX)
+        Self::of(
+            urls,
+            connect::http(trust),
+            trust.map(|_| token),
+            timeout,
+            crate::connect::IDLE_MAX,
+        )
     }
 
     /// Shows another token from now on, as all its copies do.

@@ -14,6 +14,7 @@
 //! People with a token ([`pin`]) and nodes with an [`identity`] do not hold the secret. They know only the public half of
 //! the authority.
 
+pub mod gateway;
 pub mod identity;
 mod material;
 pub mod pin;

@@ -5,17 +5,18 @@ use std::io;
 use std::sync::Arc;
 
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::client::{ResolvesClientCert, Resumption};
+use rustls::client::{ResolvesClientCert, Resumption, verify_server_name};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
-use rustls::server::{ClientHello, NoServerSessionStorage, ResolvesServerCert};
+use rustls::server::{ClientHello, NoServerSessionStorage, ParsedCertificate, ResolvesServerCert};
 use rustls::sign::CertifiedKey;
-use rustls::version::TLS13;
+use rustls::version::{TLS12, TLS13};
 use rustls::{
     AlertDescription, CertificateError, ClientConfig, DigitallySignedStruct, DistinguishedName,
-    RootCertStore, ServerConfig, SignatureScheme,
+    OtherError, RootCertStore, ServerConfig, SignatureScheme,
 };
 
+use super::gateway::Gateways;
 use super::identity::key_of_node;
 use super::material::{AGENT_NAME, provider};
 use super::{Trust, TrustError};
@@ -27,6 +28,31 @@ const OWN_PROTOCOL: &[u8] = b"ringrift";
 const LOG_PROTOCOL: &[u8] = b"ringrift-log";
 /// The protocol of forwarded requests. It is not `h2`, since browsers and other programs keep to HTTP/1.1.
 pub const MULTIPLEX_PROTOCOL: &[u8] = b"ringrift-h2";
+
+/// A gateway refuses a handshake that offers only [`OWN_PROTOCOL`].
+const GATEWAY_PROTOCOL: &[u8] = b"http/1.1";
+
+/// Why a server that is no agent got no request.
+#[derive(Debug, Clone, thiserror::Error)]
+pub enum NoAgent {
+    /// The caller accepts only agents there.
+    #[error(
+        "a web server or proxy with a certificate of its own answers there. People can use one by an https:// address and \
+         an API token, never with the cluster's secret; agents need a way that passes TCP through"
+    )]
+    Unexpected,
+    /// The caller would accept a gateway with a valid certificate.
+    #[error(
+        "its certificate is neither the cluster's nor a trusted one for that host: {0}. Name its authority with --ca-file"
+    )]
+    Untrusted(rustls::Error),
+}
+
+impl From<NoAgent> for rustls::Error {
+    fn from(reason: NoAgent) -> Self {
+        CertificateError::Other(OtherError(Arc::new(reason))).into()
+    }
+}
 
 /// The callers that a port accepts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -43,7 +69,7 @@ impl Trust {
     /// # Errors
     /// [`TrustError`] when the TLS library refuses them.
     pub fn server(&self, callers: Callers) -> Result<Arc<ServerConfig>, TrustError> {
-        let verifier = Arc::new(Verifier { trust: self.clone(), callers });
+        let verifier = Arc::new(Verifier { trust: self.clone(), callers, gateways: None });
         let mut config = ServerConfig::builder_with_provider(provider())
             .with_protocol_versions(&[&TLS13])
             .map_err(TrustError::of("settings for TLS"))?
@@ -60,7 +86,7 @@ impl Trust {
     /// # Errors
     /// [`TrustError`] when the TLS library refuses them.
     pub fn client(&self) -> Result<Arc<ClientConfig>, TrustError> {
-        self.client_of(Callers::Agents)
+        self.client_of(Callers::Agents, None)
     }
 
     /// As [`Trust::client`], and it accepts nodes with an identity. No decision may rest on their replies.
@@ -68,19 +94,37 @@ impl Trust {
     /// # Errors
     /// As [`Trust::client`].
     pub fn client_of_any_node(&self) -> Result<Arc<ClientConfig>, TrustError> {
-        self.client_of(Callers::Anybody)
+        self.client_of(Callers::Anybody, None)
     }
 
-    fn client_of(&self, callers: Callers) -> Result<Arc<ClientConfig>, TrustError> {
-        let verifier = Arc::new(Verifier { trust: self.clone(), callers });
+    /// As [`Trust::client`], and it accepts gateways. They can read the requests, so the secret must not go this way.
+    ///
+    /// # Errors
+    /// As [`Trust::client`].
+    pub fn client_of_gateways(&self, gateways: Gateways) -> Result<Arc<ClientConfig>, TrustError> {
+        self.client_of(Callers::Agents, Some(gateways))
+    }
+
+    fn client_of(
+        &self,
+        callers: Callers,
+        gateways: Option<Gateways>,
+    ) -> Result<Arc<ClientConfig>, TrustError> {
+        let mut versions = vec![&TLS13];
+        let mut protocols = vec![OWN_PROTOCOL.to_vec()];
+        if gateways.is_some() {
+            versions.push(&TLS12);
+            protocols.push(GATEWAY_PROTOCOL.to_vec());
+        }
+        let verifier = Arc::new(Verifier { trust: self.clone(), callers, gateways });
         let mut config = ClientConfig::builder_with_provider(provider())
-            .with_protocol_versions(&[&TLS13])
+            .with_protocol_versions(&versions)
             .map_err(TrustError::of("settings for TLS"))?
             .dangerous()
             .with_custom_certificate_verifier(verifier)
             .with_client_cert_resolver(Arc::new(Own(self.clone())));
         config.resumption = Resumption::disabled();
-        config.alpn_protocols = vec![OWN_PROTOCOL.to_vec()];
+        config.alpn_protocols = protocols;
         Ok(Arc::new(config))
     }
 
@@ -136,17 +180,36 @@ fn offers(hello: &ClientHello<'_>, protocol: &[u8]) -> bool {
     hello.alpn().is_some_and(|mut offered| offered.any(|it| it == protocol))
 }
 
+fn tls_error(error: &io::Error) -> Option<&rustls::Error> {
+    let inner = error.get_ref()?;
+    // HTTP clients put one such error into another.
+    match inner.downcast_ref::<io::Error>() {
+        Some(nested) => tls_error(nested),
+        None => inner.downcast_ref(),
+    }
+}
+
+/// The reason, if a connection failed because the other side is no agent.
+#[must_use]
+pub fn no_agent(error: &io::Error) -> Option<NoAgent> {
+    match tls_error(error)? {
+        rustls::Error::InvalidCertificate(CertificateError::Other(OtherError(reason))) => {
+            reason.downcast_ref().cloned()
+        }
+        rustls::Error::AlertReceived(
+            AlertDescription::NoApplicationProtocol | AlertDescription::ProtocolVersion,
+        ) => Some(NoAgent::Unexpected),
+        _ => None,
+    }
+}
+
 /// Whether a connection failed because the two sides hold different secrets.
 #[must_use]
 pub fn is_other_secret(error: &io::Error) -> bool {
-    let Some(inner) = error.get_ref() else {
+    if no_agent(error).is_some() {
         return false;
-    };
-    // HTTP clients put one such error into another.
-    if let Some(nested) = inner.downcast_ref::<io::Error>() {
-        return is_other_secret(nested);
     }
-    match inner.downcast_ref::<rustls::Error>() {
+    match tls_error(error) {
         Some(rustls::Error::InvalidCertificate(_) | rustls::Error::NoCertificatesPresented) => true,
         Some(rustls::Error::AlertReceived(alert)) => matches!(
             alert,
@@ -191,6 +254,12 @@ impl ResolvesClientCert for Own {
 struct Verifier {
     trust: Trust,
     callers: Callers,
+    gateways: Option<Gateways>,
+}
+
+fn is_of_agent(certificate: &CertificateDer<'_>) -> bool {
+    let parsed = ParsedCertificate::try_from(certificate);
+    parsed.and_then(|parsed| verify_server_name(&parsed, &agent_name())).is_ok()
 }
 
 impl Verifier {
@@ -254,10 +323,16 @@ impl ServerCertVerifier for Verifier {
         &self,
         end_entity: &CertificateDer<'_>,
         intermediates: &[CertificateDer<'_>],
-        _address: &ServerName<'_>,
+        host: &ServerName<'_>,
         ocsp: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, rustls::Error> {
+        if !is_of_agent(end_entity) {
+            let gateways = self.gateways.as_ref().filter(|gateways| gateways.includes(host));
+            let gateways = gateways.ok_or(NoAgent::Unexpected)?;
+            gateways.verify(end_entity, intermediates, host, now).map_err(NoAgent::Untrusted)?;
+            return Ok(ServerCertVerified::assertion());
+        }
         self.check_identity(end_entity)?;
         let called = &self.trust.now().called;
         called.verify_server_cert(end_entity, intermediates, &agent_name(), ocsp, now)

@@ -34,11 +34,10 @@ pub(super) struct Undelivered {
 #[derive(Default)]
 pub(super) struct Poster(OnceCell<Client>);
 
-/// The image has no certificates of its own, so Mozilla's come along. `SSL_CERT_FILE` and `HTTPS_PROXY` count.
+/// `SSL_CERT_FILE` and `HTTPS_PROXY` count.
 fn client() -> Result<Client, Box<dyn std::error::Error + Send + Sync>> {
     let mut roots = RootCertStore::empty();
-    roots.add_parsable_certificates(webpki_root_certs::TLS_SERVER_ROOT_CERTS.iter().cloned());
-    roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+    roots.add_parsable_certificates(ringrift_trust::gateway::public_authorities());
     let tls = ClientConfig::builder_with_provider(Arc::new(crypto::ring::default_provider()));
     let tls = tls
         .with_safe_default_protocol_versions()?
