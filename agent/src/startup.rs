@@ -329,7 +329,7 @@ impl Base {
         let consensus =
             open_consensus(config, data_dir, node_id, &http_address, authenticator, clock).await?;
         let generation = data_dir.next_generation(clock.wall().0);
-        let peers = Peers::new(authenticator.clone(), config.membership)
+        let peers = Peers::behind(config.proxy.clone(), authenticator.clone(), config.membership)
             .map_err(|error| system("set up an HTTP client", &error))?
             .with_detours(detours.clone());
         let gossip =
@@ -352,6 +352,7 @@ impl Base {
             },
             is_temporary: config.is_temporary(),
             detects_nat: config.detects_nat,
+            proxy: config.proxy.clone(),
             entry: config.entry.clone(),
             earlier_peers: data_dir.peers(),
             consensus: consensus.clone(),
@@ -446,8 +447,7 @@ async fn start_guard(
             None,
         ));
     };
-    let identity =
-        OwnIdentity::open(data_dir.path(), node_id, token, config.join_addresses(), clock).await?;
+    let identity = OwnIdentity::open(data_dir.path(), node_id, token, config, clock).await?;
     let mut chance = [0; 32];
     getrandom::fill(&mut chance).map_err(|error| system("draw random numbers", &error))?;
     let trust = Trust::of_node(identity.credentials(&[]), &chance).map_err(IdentityError::from)?;

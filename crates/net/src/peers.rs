@@ -14,7 +14,7 @@ use hyper::client::conn::http2::SendRequest;
 use hyper::{HeaderMap, Request};
 use reqwest::{Body, ClientBuilder, Method, RequestBuilder, Response};
 use ringrift_auth::Authenticator;
-use ringrift_client::root_cause;
+use ringrift_client::{Proxy, root_cause};
 use ringrift_cluster::breaker::{Breakers, Circuit};
 use ringrift_cluster::membership::Profile;
 use ringrift_core::id::NodeId;
@@ -62,6 +62,7 @@ pub struct Peers {
     breakers: Arc<Mutex<Breakers>>,
     shared: Arc<SharedConnections>,
     detours: Detours,
+    proxy: Option<Proxy>,
 }
 
 /// Why another agent did not reply.
@@ -152,10 +153,17 @@ impl Peers {
         authenticator: Authenticator,
         membership: Profile,
     ) -> Result<Self, Box<dyn Error + Send + Sync>> {
-        Self::connecting_within(
-            authenticator,
-            (membership.failure_timeout / 10).max(CONNECT_TIMEOUT_MIN),
-        )
+        Self::behind(None, authenticator, membership)
+    }
+
+    /// As [`Peers::new`], through a proxy if there is one.
+    pub fn behind(
+        proxy: Option<Proxy>,
+        authenticator: Authenticator,
+        membership: Profile,
+    ) -> Result<Self, Box<dyn Error + Send + Sync>> {
+        let patience = (membership.failure_timeout / 10).max(CONNECT_TIMEOUT_MIN);
+        Self::build(proxy, authenticator, patience)
     }
 
     /// As [`Peers::new`], with a given timeout for connecting.
@@ -163,8 +171,17 @@ impl Peers {
         authenticator: Authenticator,
         patience: Duration,
     ) -> Result<Self, Box<dyn Error + Send + Sync>> {
+        Self::build(None, authenticator, patience)
+    }
+
+    fn build(
+        proxy: Option<Proxy>,
+        authenticator: Authenticator,
+        patience: Duration,
+    ) -> Result<Self, Box<dyn Error + Send + Sync>> {
         let build = |http: ClientBuilder| {
-            http.connector_layer(ConnectTimeout::new(patience, authenticator.clock()))
+            ringrift_client::through(proxy.as_ref(), http)
+                .connector_layer(ConnectTimeout::new(patience, authenticator.clock()))
                 .timeout(CALL_TIMEOUT)
                 .build()
         };
@@ -178,6 +195,7 @@ impl Peers {
             breakers: Arc::default(),
             shared,
             detours: Detours::default(),
+            proxy,
         })
     }
 
@@ -188,6 +206,10 @@ impl Peers {
 
     pub const fn detours(&self) -> &Detours {
         &self.detours
+    }
+
+    pub const fn proxy(&self) -> Option<&Proxy> {
+        self.proxy.as_ref()
     }
 
     /// Returns peers that also call nodes with an identity. Such a node may lie, so it gets no requests for the leader.
@@ -240,7 +262,8 @@ impl Peers {
         body: Bytes,
     ) -> BoxFuture<'a, Result<WholeReply, Lost>> {
         Box::pin(async move {
-            let sender = if body.len() <= SHARED_BODY_BYTES_MAX {
+            // The shared connection cannot pass a proxy.
+            let sender = if body.len() <= SHARED_BODY_BYTES_MAX && self.proxy.is_none() {
                 self.shared_sender(address).await?
             } else {
                 None

@@ -8,9 +8,9 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use ringrift_auth::Authenticator;
-use ringrift_client::{Client, ClientError};
+use ringrift_client::{Client, ClientError, Network};
 use ringrift_core::id::NodeId;
+use ringrift_net::peers::Peers;
 use ringrift_system::clock::Clock;
 use ringrift_system::data_dir::write_durably;
 use ringrift_trust::TrustError;
@@ -21,6 +21,7 @@ use ringrift_wire::problem::Retry;
 use serde::{Deserialize, Serialize};
 
 use crate::requests::convert::unix_seconds;
+use crate::settings::config::Config;
 
 const FILE_NAME: &str = "identity";
 /// A certificate is renewed when it has less than a third of its day left. So the leader may be away for eight hours.
@@ -73,12 +74,12 @@ pub struct OwnIdentity {
 }
 
 impl OwnIdentity {
-    /// Reads the identity of an earlier start, or gets one for `token` from the agents at `addresses`.
+    /// Reads the identity of an earlier start, or gets one for `token` from the agents of `--join`.
     pub fn open<'a>(
         data_dir: &'a Path,
         node_id: &'a NodeId,
         token: &'a str,
-        addresses: &'a [String],
+        config: &'a Config,
         clock: Clock,
     ) -> BoxFuture<'a, Result<Self, IdentityError>> {
         Box::pin(async move {
@@ -107,7 +108,7 @@ impl OwnIdentity {
             if identity.stored.issued.is_none() {
                 // The token is good for one key, so a crash must not lose that key.
                 identity.save().map_err(unusable)?;
-                let issued = identity.admission(token, addresses).await?;
+                let issued = identity.admission(token, config).await?;
                 identity.stored.authorities = vec![issued.authority.clone()];
                 identity.stored.issued = Some(issued);
                 identity.save().map_err(unusable)?;
@@ -119,9 +120,11 @@ impl OwnIdentity {
     async fn admission(
         &self,
         token: &str,
-        addresses: &[String],
+        config: &Config,
     ) -> Result<IssuedCertificate, IdentityError> {
-        let client = Client::new(addresses, Some(token.to_owned()), CALL_TIMEOUT)?;
+        let network = Network { proxy: config.proxy.clone(), authorities: None };
+        let client =
+            Client::over(&network, config.join_addresses(), Some(token.to_owned()), CALL_TIMEOUT)?;
         let request = self.request()?;
         for _ in 1..TRIES_MAX {
             match client.post("/ca/identities", &request).await {
@@ -157,13 +160,8 @@ impl OwnIdentity {
     }
 
     /// Takes over the keys that the agent at `address` has told, and renews the certificate there if that is due.
-    pub(crate) async fn keep_fresh(
-        &mut self,
-        keys: &KeysInForce,
-        address: &str,
-        authenticator: &Authenticator,
-    ) {
-        if let Err(error) = self.refresh(keys, address, authenticator).await {
+    pub(crate) async fn keep_fresh(&mut self, keys: &KeysInForce, address: &str, peers: &Peers) {
+        if let Err(error) = self.refresh(keys, address, peers).await {
             tracing::warn!(%error, "cannot renew the identity of this agent; trying again");
         }
     }
@@ -172,15 +170,20 @@ impl OwnIdentity {
         &mut self,
         keys: &KeysInForce,
         address: &str,
-        authenticator: &Authenticator,
+        peers: &Peers,
     ) -> anyhow::Result<()> {
+        let authenticator = peers.authenticator();
         let mut has_changed = self.stored.authorities != keys.authorities;
         self.stored.authorities.clone_from(&keys.authorities);
         authenticator.trust().set_credentials(self.credentials(&keys.gossip_keys))?;
         let now = unix_seconds(authenticator.clock().wall());
         if self.stored.issued.as_ref().is_none_or(|issued| is_due(issued, keys, now)) {
-            let client =
-                Client::of_agent(&[address.to_owned()], authenticator.trust(), CALL_TIMEOUT)?;
+            let client = Client::of_agent_behind(
+                peers.proxy(),
+                &[address.to_owned()],
+                authenticator.trust(),
+                CALL_TIMEOUT,
+            )?;
             self.stored.issued = Some(client.post("/ca/renew", &self.request()?).await?);
             authenticator.trust().set_credentials(self.credentials(&keys.gossip_keys))?;
             tracing::info!("renewed the certificate of this agent");

@@ -12,7 +12,7 @@ use rand::rngs::StdRng;
 use rand::seq::IteratorRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
 use ringrift_auth::Authenticator;
-use ringrift_client::{Client, ClientError};
+use ringrift_client::{Client, ClientError, Proxy};
 use ringrift_consensus::{Consensus, MembershipError};
 use ringrift_core::machine::Machine;
 use ringrift_net::gossip::Gossip;
@@ -66,6 +66,7 @@ pub struct Joiner {
     pub is_temporary: bool,
     /// Whether it first asks the leader to call it.
     pub detects_nat: bool,
+    pub proxy: Option<Proxy>,
     /// The flags, for an agent that is part of nothing yet.
     pub entry: Entry,
     /// HTTP addresses of agents that this one knew at earlier starts.
@@ -275,7 +276,8 @@ impl Joiner {
         let mut for_good = false;
         let mut by_name = false;
         for address in addresses {
-            let client = Client::of_agent(
+            let client = Client::of_agent_behind(
+                self.proxy.as_ref(),
                 std::slice::from_ref(address),
                 self.authenticator.trust(),
                 JOIN_TIMEOUT,

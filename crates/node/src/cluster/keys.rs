@@ -122,7 +122,7 @@ async fn follow_replicas(
         set(trust, Standing { generations: keys.generations.clone(), revoked });
         if let Some(identity) = &mut identity {
             let address = peers.detours().resolve(&address);
-            identity.keep_fresh(&keys, &address, peers.authenticator()).await;
+            identity.keep_fresh(&keys, &address, peers).await;
         }
         tokio::time::sleep(CLIENT_PAUSE).await;
     }

@@ -316,6 +316,7 @@ impl Machine {
             own,
             is_temporary: false,
             detects_nat: false,
+            proxy: None,
             entry: Entry::Join {
                 addresses: vec![own_address(*http).to_string()],
                 bootstrap: false,

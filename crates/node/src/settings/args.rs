@@ -396,6 +396,11 @@ pub struct MembershipArgs {
     #[arg(long, env = "RINGRIFT_BEHIND_NAT", value_parser = BoolishValueParser::new())]
     pub behind_nat: bool,
 
+    /// HTTP proxy through which this agent reaches the cluster, as `http://HOST:PORT` or
+    /// `http://USER:PASSWORD@HOST:PORT`. It implies --behind-nat
+    #[arg(long, env = "RINGRIFT_PROXY", value_name = "URL", hide_env_values = true)]
+    pub proxy: Option<String>,
+
     /// Time within which all agents detect a failed one. The other SWIM timings are derived from it
     /// [default: 5, or as much as the other timings need]
     #[arg(long, env = "RINGRIFT_SWIM_FAILURE_TIMEOUT", value_name = "SECONDS", value_parser = seconds)]

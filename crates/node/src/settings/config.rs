@@ -23,8 +23,9 @@ use ring::digest::{SHA256, digest};
 use ringrift_auth::SecretSource;
 use ringrift_blobs::data::DataSettings;
 use ringrift_blobs::leader::StoreSettings;
+use ringrift_client::Proxy;
 use ringrift_cluster::bully::BullyTimes;
-use ringrift_cluster::membership::Profile as MembershipProfile;
+use ringrift_cluster::membership::{Mode, Profile as MembershipProfile};
 use ringrift_cluster::voters::Rules;
 use ringrift_consensus::{ModeSettings, Profile, VoterCount, VoterPolicy};
 use ringrift_core::id::{NodeId, ZoneName};
@@ -112,6 +113,8 @@ pub struct Config {
     pub client: bool,
     /// Whether it acts as behind NAT if the leader cannot call it.
     pub detects_nat: bool,
+    /// The HTTP proxy for its calls to other agents.
+    pub proxy: Option<Proxy>,
     /// Tasks at once.
     pub slots: u32,
     /// Whether the slots grow to the number of GPUs that the drivers find.
@@ -198,14 +201,15 @@ impl Config {
             default.clone(),
             joins,
         )?;
-        let client = args.client || args.membership.behind_nat || join_token.is_some();
+        let is_behind_nat = membership.mode == Mode::BehindNat;
+        let client = args.client || is_behind_nat || join_token.is_some();
         check_client(client, &entry, bootstrap)?;
         let ssh = ssh::ssh(&args.ssh)?;
         // An agent on loopback that the leader cannot call could never get the log.
         let detects_nat = joins
             && (client || listen.ip().is_loopback())
             && args.advertise.is_none()
-            && !args.membership.behind_nat
+            && !is_behind_nat
             && ssh.hosts.is_empty();
         let data_dir = data_dir(args.data_dir.or(default))?;
         Ok(Self {
@@ -218,6 +222,7 @@ impl Config {
             entry,
             client,
             detects_nat,
+            proxy: args.membership.proxy.as_deref().map(proxy).transpose()?,
             slots: resources::slots(args.slots, given)?,
             has_slot_per_gpu: args.slots.is_none() && given.gpu_devices.is_none(),
             restarts_within: restarts_within_lease(args.restarts_within)?,
@@ -348,6 +353,10 @@ fn join_token(args: &Args) -> Result<Option<String>, ConfigError> {
     } else {
         Ok(Some(token.to_owned()))
     }
+}
+
+fn proxy(text: &str) -> Result<Proxy, ConfigError> {
+    text.parse().map_err(|rule| setting("--proxy", rule))
 }
 
 fn restarts_within_lease(seconds: u32) -> Result<Duration, ConfigError> {

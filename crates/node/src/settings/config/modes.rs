@@ -78,7 +78,10 @@ pub(super) fn profile(args: &Args) -> Result<Profile, ConfigError> {
 
 fn mode(args: &Args) -> Result<Mode, ConfigError> {
     if args.membership.behind_nat {
-        return behind_nat(args);
+        return behind_nat("--behind-nat", args);
+    }
+    if args.membership.proxy.is_some() {
+        return behind_nat("--proxy", args);
     }
     Ok(membership_wish(args).unwrap_or_default().into())
 }
@@ -93,12 +96,9 @@ fn membership_wish(args: &Args) -> Option<MembershipMode> {
 }
 
 /// This flag wins over the mode, which may be set for a whole fleet.
-fn behind_nat(args: &Args) -> Result<Mode, ConfigError> {
+fn behind_nat(flag: &'static str, args: &Args) -> Result<Mode, ConfigError> {
     if args.join.is_empty() {
-        return Err(setting(
-            "--behind-nat",
-            "needs --join HOST:PORT, since no agent could join this one",
-        ));
+        return Err(setting(flag, "needs --join HOST:PORT, since no agent could join this one"));
     }
     let (other, problem) = if args.bootstrap {
         ("--bootstrap", "no agent could join its cluster")
@@ -110,5 +110,5 @@ fn behind_nat(args: &Args) -> Result<Mode, ConfigError> {
     } else {
         return Ok(Mode::BehindNat);
     };
-    Err(contradiction("--behind-nat", other, problem))
+    Err(contradiction(flag, other, problem))
 }

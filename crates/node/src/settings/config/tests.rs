@@ -126,6 +126,8 @@ fn contradictions_name_the_setting() {
         ("--join ftp://a:1", "--join"),
         ("--listen gpu-7:8770", "--listen"),
         ("--listen 127.0.0.1:4321", "--raft-port"),
+        ("--proxy http://proxy:3128", "--proxy"),
+        ("--proxy socks5://proxy:1080 --join a:1", "--proxy"),
         ("--advertise a/b", "--advertise"),
         ("--token a --token-file b", "--token-file"),
         ("--token a --insecure-no-token", "--insecure-no-token"),
