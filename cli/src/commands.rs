@@ -21,6 +21,7 @@ mod games;
 mod gauntlet;
 mod get;
 pub(crate) mod help;
+pub(crate) mod login;
 mod logs;
 mod ls;
 mod mode;
@@ -78,6 +79,8 @@ pub(crate) struct Args {
 pub(crate) enum Command {
     /// Show the cluster: leader, peers, queue.
     Status,
+    #[command(flatten)]
+    Logins(login::Logins),
     /// Submit a run from a file, or run a command as a Job.
     Submit(Box<submit::SubmitFlags>),
     /// Upload the directories of custom resources and apply them, with `kubectl ringrift`.
@@ -251,6 +254,7 @@ impl Command {
             other => !matches!(
                 other,
                 Self::Checkpoint
+                    | Self::Logins(_)
                     | Self::Completions { .. }
                     | Self::Man { .. }
                     | Self::Node(_)
@@ -282,11 +286,13 @@ impl Command {
 
 pub(crate) async fn carry_out(
     connection: &Client,
+    flags: &Connection,
     json: bool,
     command: Command,
 ) -> Result<ExitCode, output::Failure> {
     match command {
         Command::Status => status::run(connection, json).await,
+        Command::Logins(command) => login::run(flags, command, json).await,
         Command::Submit(submit) => submit::run(connection, *submit, json).await,
         Command::Apply(args) => apply::run(connection, &args, json).await,
         Command::Resolve(args) => apply::print_resolved(connection, &args, json).await,

@@ -5,17 +5,24 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use ringrift_client::Client;
-use ringrift_trust::Secrets;
+use clap::ArgMatches;
+use clap::parser::ValueSource;
+use ringrift_client::{Client, Network};
+use ringrift_trust::gateway::certificates_in;
 use ringrift_trust::secret::{PEERS_FILE, TOKEN_FILE, default_directory};
+use ringrift_trust::{Secrets, Trust};
 use tokio::net::TcpStream;
 
+use crate::clusters::{self, Cluster, Clusters, LOCAL};
 use crate::output::Failure;
 
 /// Longer than a leader election, so that one command outlives one.
 pub(crate) const CALL_TIMEOUT: Duration = Duration::from_secs(15);
 /// Tries of a request through a forwarded port, which closes for a moment with each voter that restarts.
 pub(crate) const TUNNEL_ROUNDS: usize = 30;
+
+/// A bundle of all public authorities has a quarter of a megabyte.
+const AUTHORITIES_BYTES_MAX: u64 = 16 << 20;
 
 /// Known agents that are asked when those of the flags do not reply.
 const PEERS_MAX: usize = 4;
@@ -32,26 +39,168 @@ pub(crate) const DEFAULT_AGENT: &str = "127.0.0.1:8770";
 #[derive(Debug, clap::Args)]
 pub(crate) struct Connection {
     /// Addresses of agents. The first one that replies is used. If none does, other agents that this machine
-    /// knows of the same cluster are asked.
+    /// knows of the same cluster are asked [default: those of the current cluster, else 127.0.0.1:8770].
     #[arg(
         long = "agent",
         env = "RINGRIFT_AGENTS",
         value_name = "HOST:PORT",
         value_delimiter = ',',
-        default_value = DEFAULT_AGENT,
         global = true
     )]
     pub(crate) agents: Vec<String>,
+    /// A cluster that `ringrift login` has stored, or `local` for the agent on this machine [default: the current one].
+    #[arg(long, env = "RINGRIFT_CLUSTER", value_name = "NAME", global = true)]
+    pub(crate) cluster: Option<String>,
     /// The cluster's secret, or a token. Prefer --token-file: other users of this machine can see this flag.
     #[arg(long, env = "RINGRIFT_CLUSTER_AUTH_TOKEN", hide_env_values = true, global = true)]
     pub(crate) token: Option<String>,
-    /// File with the cluster's secret or a token [default: the file that an agent of this user made, if there is one].
+    /// File with the cluster's secret or a token [default: the stored token, else the file that an agent of this user made].
     #[arg(long, env = "RINGRIFT_CLUSTER_AUTH_TOKEN_FILE", conflicts_with = "token", global = true)]
     pub(crate) token_file: Option<PathBuf>,
+    /// PEM file with the authority of a reverse proxy at an https:// address [default: the public authorities].
+    #[arg(long, env = "RINGRIFT_CA_FILE", value_name = "PATH", global = true)]
+    pub(crate) ca_file: Option<PathBuf>,
+    /// HTTP proxy for all requests, as `http://HOST:PORT` or `http://USER:PASSWORD@HOST:PORT`.
+    #[arg(long, env = "RINGRIFT_PROXY", value_name = "URL", hide_env_values = true, global = true)]
+    pub(crate) proxy: Option<String>,
+    /// The authority of the stored cluster.
+    #[arg(skip)]
+    stored_ca: Option<String>,
+    #[arg(long, env = "HTTPS_PROXY", hide = true, global = true)]
+    https_proxy: Option<OsString>,
+    #[arg(long, env = "https_proxy", hide = true, global = true)]
+    lowercase_https_proxy: Option<OsString>,
+    #[arg(long, env = "XDG_CONFIG_HOME", hide = true, global = true)]
+    xdg_config_home: Option<OsString>,
     #[arg(long, env = "XDG_STATE_HOME", hide = true, global = true)]
     pub(crate) xdg_state_home: Option<OsString>,
     #[arg(long, env = "HOME", hide = true, global = true)]
     pub(crate) home: Option<OsString>,
+}
+
+impl Connection {
+    /// With the flag `--cluster`, variables that were set for another cluster must not lead there.
+    pub(crate) fn prefer_flags(&mut self, given: &ArgMatches) {
+        let is_variable = |id| given.value_source(id) == Some(ValueSource::EnvVariable);
+        if self.cluster.is_none() || is_variable("cluster") {
+            return;
+        }
+        if is_variable("agents") {
+            self.agents.clear();
+        }
+        self.token.take_if(|_| is_variable("token"));
+        self.token_file.take_if(|_| is_variable("token_file"));
+    }
+
+    /// Fills in what the flags leave open: from a stored cluster, or else for the agent on this machine.
+    pub(crate) fn complete(&mut self, needs_agent: bool) -> Result<(), Failure> {
+        let has_token = self.token.is_some() || self.token_file.is_some();
+        let is_complete = has_token && !self.agents.is_empty() && self.cluster.is_none();
+        if needs_agent && !is_complete {
+            // A pipe can be read only once.
+            self.token = self.given_token()?;
+            let stored = match self.config_directory() {
+                Some(directory) => Clusters::read(&directory)?,
+                None => Clusters::default(),
+            };
+            if let Some(cluster) = self.choose(&stored)? {
+                self.adopt(cluster)?;
+            }
+        }
+        if self.agents.is_empty() {
+            self.agents = vec![DEFAULT_AGENT.to_owned()];
+        }
+        Ok(())
+    }
+
+    fn choose<'a>(&self, stored: &'a Clusters) -> Result<Option<&'a Cluster>, Failure> {
+        if let Some(name) = &self.cluster {
+            return if name == LOCAL { Ok(None) } else { stored.named(name).map(Some) };
+        }
+        let current = stored.current.as_deref().map(|name| stored.named(name)).transpose()?;
+        if self.agents.is_empty() {
+            // A script that gives the secret of the agent on this machine still means that agent.
+            return Ok(current.filter(|cluster| {
+                self.token.as_deref().is_none_or(|token| is_same_cluster(token, &cluster.token))
+            }));
+        }
+        let mut all = current.into_iter().chain(stored.clusters.values());
+        Ok(all.find(|cluster| self.agents.iter().all(|address| cluster.has(address))))
+    }
+
+    fn adopt(&mut self, cluster: &Cluster) -> Result<(), Failure> {
+        if self.agents.is_empty() {
+            self.agents.clone_from(&cluster.agents);
+        }
+        if self.token.is_none() {
+            // At HOST:PORT, only an agent of the token's cluster gets a request.
+            let is_unknown_url =
+                |address: &&String| address.contains("://") && !cluster.has(address);
+            if let Some(url) = self.agents.iter().find(is_unknown_url) {
+                return Err(Failure::usage(format!(
+                    "the stored token is not sent to {url}; give HOST:PORT, or log in there"
+                )));
+            }
+            self.token = Some(cluster.token.clone());
+        }
+        self.proxy = self.proxy.take().or_else(|| cluster.proxy.clone());
+        self.stored_ca.clone_from(&cluster.ca);
+        self.leave_this_machine();
+        Ok(())
+    }
+
+    /// The secret and the peers of an agent on this machine belong to another cluster.
+    pub(crate) fn leave_this_machine(&mut self) {
+        self.home = None;
+        self.xdg_state_home = None;
+        self.xdg_config_home = None;
+    }
+
+    fn config_directory(&self) -> Option<PathBuf> {
+        clusters::directory(self.xdg_config_home.as_deref(), self.home.as_deref())
+    }
+
+    pub(crate) fn required_config_directory(&self) -> Result<PathBuf, Failure> {
+        let problem = "clusters are stored below XDG_CONFIG_HOME or HOME, and neither is set";
+        self.config_directory().ok_or_else(|| Failure::usage(problem.to_owned()))
+    }
+
+    /// The secret or token of the flags.
+    pub(crate) fn given_token(&self) -> Result<Option<String>, Failure> {
+        match (&self.token, &self.token_file) {
+            (None, Some(path)) => read(path).map(Some).map_err(|error| unreadable(path, &error)),
+            (token, _) => Ok(token.clone()),
+        }
+    }
+
+    pub(crate) fn network(&self) -> Result<Network, Failure> {
+        let proxy = self.proxy.as_deref().map(str::parse).transpose();
+        let proxy = proxy.map_err(|rule| Failure::usage(format!("--proxy {rule}")))?;
+        let authorities = match &self.ca_file {
+            Some(path) => Some(read_authorities(path)?),
+            None => self.stored_ca.clone(),
+        };
+        Ok(Network { proxy, authorities })
+    }
+
+    /// Whether other programs here use a proxy that this one does not.
+    pub(crate) fn ignores_proxy(&self) -> bool {
+        self.proxy.is_none() && (self.https_proxy.is_some() || self.lowercase_https_proxy.is_some())
+    }
+}
+
+fn is_same_cluster(one: &str, other: &str) -> bool {
+    let pins = |token| Some(Trust::new(Secrets::parse(token).ok()?, &[]).ok()?.pins());
+    let others = pins(other).unwrap_or_default();
+    pins(one).unwrap_or_default().iter().any(|pin| others.contains(pin))
+}
+
+fn read_authorities(path: &Path) -> Result<String, Failure> {
+    let refuse = |problem: &str| Failure::usage(format!("--ca-file {} {problem}", path.display()));
+    let text = crate::input::text::read(path, AUTHORITIES_BYTES_MAX);
+    let text = text.map_err(|error| refuse(&format!("cannot be read: {error}")))?;
+    certificates_in(&text).map_err(refuse)?;
+    Ok(text)
 }
 
 /// A client of the agents that the flags name.
@@ -67,7 +216,7 @@ pub(crate) fn open(connection: &Connection) -> Result<Client, Failure> {
         let others = known.into_iter().filter(|address| !connection.agents.contains(address));
         agents.extend(others.take(PEERS_MAX));
     }
-    Ok(Client::new(&agents, token, CALL_TIMEOUT)?)
+    Ok(Client::over(&connection.network()?, &agents, token, CALL_TIMEOUT)?)
 }
 
 /// Waits until an agent listens at the default address, if no other one is known. It has written its secret before that.
@@ -98,11 +247,8 @@ fn directory(connection: &Connection) -> Option<PathBuf> {
 /// The secret from the flags, else the one that the first agent of this user made. `None` if there is
 /// neither, since some views need no secret.
 fn secret(connection: &Connection) -> Result<Option<String>, Failure> {
-    if let Some(token) = &connection.token {
-        return Ok(Some(token.clone()));
-    }
-    if let Some(path) = &connection.token_file {
-        return read(path).map(Some).map_err(|error| unreadable(path, &error));
+    if let Some(token) = connection.given_token()? {
+        return Ok(Some(token));
     }
     let Some(directory) = directory(connection) else { return Ok(None) };
     let path = directory.join(TOKEN_FILE);

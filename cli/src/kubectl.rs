@@ -23,7 +23,8 @@ const PROGRAM: &str = "kubectl-ringrift";
 const SERVICE_LABEL: &str = "ringrift.dev/cluster-name";
 const SERVICES: &str = r#"jsonpath={range .items[*]}{.metadata.name} {.metadata.annotations.ringrift\.dev/secret} {.metadata.annotations.ringrift\.dev/self-service-pods}{"\n"}{end}"#;
 /// The flags that are for kubectl, and the one that names the namespace of the installation.
-const FLAGS: [&str; 5] = ["--namespace", "--context", "--kubeconfig", "--as", INSTALLED_IN];
+const FLAGS: [&str; 6] =
+    ["--namespace", "--context", "--cluster", "--kubeconfig", "--as", INSTALLED_IN];
 const INSTALLED_IN: &str = "--installed-in";
 /// Other namespaces are not searched, since any tenant could give a Service that label.
 const INSTALLED_IN_DEFAULT: &str = "ringrift";
@@ -38,7 +39,7 @@ const KINDS: [(&str, &str); 5] = [
 const HELP: &str = "As a plugin of kubectl:
   Name a run by its object: job/NAME, gauntlet/NAME, training/NAME and so on. Task 13 is job/NAME/13.
   Write a file in a directory of such a name as ./training/FILE.
-  -n, --namespace, --context, --kubeconfig and --as go to kubectl.
+  -n, --namespace, --context, --cluster, --kubeconfig and --as go to kubectl.
   With self-service, uploads and lists are those of the namespace.
   `ui` forwards a port until you press Ctrl-C.
   --installed-in names the namespace of RingRift [default: ringrift].";
@@ -93,7 +94,8 @@ pub(crate) fn connect(words: Vec<OsString>) -> Result<(Args, Option<Access>), Fa
             failure.message
         ));
     }
-    if !args.command.needs_agent() || args.connection.agents != [DEFAULT_AGENT] {
+    let names_agent = args.connection.agents.iter().any(|agent| agent != DEFAULT_AGENT);
+    if !args.command.needs_agent() || names_agent {
         return Ok((args, None));
     }
     let namespace = installation
@@ -212,10 +214,10 @@ fn open(
         targets.push(format!("service/{name}"));
     }
     let tunnel = Tunnel::open(kubectl, namespace, targets)?;
-    // The secret and the peers of an agent on this machine belong to another cluster.
     connection.agents = vec![tunnel.address.clone()];
-    connection.home = None;
-    connection.xdg_state_home = None;
+    connection.cluster = None;
+    connection.proxy = None;
+    connection.leave_this_machine();
     Ok((tunnel, login))
 }
 

@@ -1,5 +1,6 @@
 //! `ringrift`: submit, watch and cancel work on a RingRift cluster.
 
+mod clusters;
 mod commands;
 mod connection;
 mod input;
@@ -24,7 +25,10 @@ fn main() -> ExitCode {
         kubectl::connect(words)
     } else {
         let matches = commands::help::command().get_matches_from(words);
-        Ok((commands::Args::from_arg_matches(&matches).unwrap_or_else(|error| error.exit()), None))
+        let mut args =
+            commands::Args::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
+        args.connection.prefer_flags(&matches);
+        Ok((args, None))
     };
     let (args, access) = match parsed {
         Ok(parsed) => parsed,
@@ -34,21 +38,31 @@ fn main() -> ExitCode {
         Ok(runtime) => runtime,
         Err(error) => return output::fail(&format!("cannot start: {error}"), 1),
     };
+    let ignores_proxy = args.connection.ignores_proxy();
     match runtime.block_on(run(args, access)) {
         Ok(code) => code,
+        Err(failure) if failure.exit == output::EXIT_UNREACHABLE && ignores_proxy => {
+            let hint = "HTTPS_PROXY does not count here; if the way needs it, give it as --proxy.";
+            output::fail(&format!("{} {hint}", failure.message), failure.exit)
+        }
         Err(failure) => output::fail(&failure.message, failure.exit),
     }
 }
 
 async fn run(
-    args: commands::Args,
+    mut args: commands::Args,
     access: Option<kubectl::Access>,
 ) -> Result<ExitCode, output::Failure> {
     // A task may be unable to read the connection's settings, and needs none.
     if matches!(args.command, commands::Command::Checkpoint) {
         return commands::checkpoint::run(args.json);
     }
-    if args.command.needs_agent() {
+    let mut command = args.command;
+    if let commands::Command::Logins(logins) = command {
+        return commands::login::run(&args.connection, logins, args.json).await;
+    }
+    args.connection.complete(command.needs_agent())?;
+    if command.needs_agent() {
         connection::await_start(&args.connection).await;
     }
     let (tunnel, login) = access.unzip();
@@ -59,12 +73,11 @@ async fn run(
     if tunnel.is_some() {
         connection = connection.persisting(connection::TUNNEL_ROUNDS);
     }
-    let mut command = args.command;
     if let Some(id) = command.id_mut() {
         input::last::resolve(&connection, id).await?;
     }
     let is_for_browser = matches!(command, commands::Command::Ui(_));
-    let outcome = commands::carry_out(&connection, args.json, command).await;
+    let outcome = commands::carry_out(&connection, &args.connection, args.json, command).await;
     connection.close().await;
     if is_for_browser
         && outcome.is_ok()

@@ -57,10 +57,14 @@ impl From<ClientError> for Failure {
                 ),
                 exit: EXIT_FAILED,
             },
+            ClientError::Unreachable { tried, cause } if !crate::url::is_loopback(&tried) => Self {
+                message: format!("no agent replies at {tried} ({cause})."),
+                exit: EXIT_UNREACHABLE,
+            },
             ClientError::Unreachable { tried, cause } => Self {
                 message: format!(
-                    "no agent replies at {tried} ({cause}). Start one with `ringrift-agent`, or give \
-                     another address with --agent HOST:PORT or RINGRIFT_AGENTS."
+                    "no agent replies at {tried} ({cause}). Start one with `ringrift-agent`, or name \
+                     another with `ringrift login`, --agent HOST:PORT or RINGRIFT_AGENTS."
                 ),
                 exit: EXIT_UNREACHABLE,
             },
@@ -73,6 +77,9 @@ impl From<ClientError> for Failure {
                     problem.status == 401 && !problem.error.contains("ask for a new");
                 let hint = if lacks_secret { NAME_THE_SECRET } else { "" };
                 Self { message: format!("{problem}.{hint}"), exit: EXIT_FAILED }
+            }
+            ClientError::Foreign { .. } if error.is_agent_away() => {
+                Self { message: error.to_string(), exit: EXIT_UNREACHABLE }
             }
             ClientError::Foreign { .. } => Self { message: error.to_string(), exit: EXIT_FAILED },
         }

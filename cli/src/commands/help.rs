@@ -35,7 +35,7 @@ const GROUPS: &[(&str, &[&str])] = &[
             "ca",
         ],
     ),
-    ("Set up the shell", &["completions", "man"]),
+    ("Set up this machine", &["login", "logout", "clusters", "completions", "man"]),
 ];
 
 /// Each example appears in the help of its command and of that command's parent.
@@ -76,6 +76,8 @@ const EXAMPLES: &[&str] = &[
     "ringrift drain gpu-3 --deadline 10m --wait",
     "ringrift autoscale --max 8 --gpus 4 --start ./rent.sh --stop ./release.sh",
     "ringrift cluster backup cluster.backup",
+    "ringrift login head.example.org --token-file anna.token",
+    "ringrift clusters use lab",
     "ringrift token create ci --role submit --ttl 30d",
 ];
 

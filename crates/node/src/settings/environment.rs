@@ -22,7 +22,14 @@ const ALIASES: [(&str, &str); 4] = [
 /// The original's variables for the two parts of `--listen`.
 const LISTEN_PARTS: [&str; 2] = ["RINGRIFT_P2P_HOST", "RINGRIFT_P2P_PORT"];
 /// Variables that are read elsewhere. Clients often share an environment with the agent.
-const READ_ELSEWHERE: [&str; 3] = ["RINGRIFT_AGENTS", "RINGRIFT_QUEUE", HIDDEN_VARIABLE];
+const READ_ELSEWHERE: [&str; 6] = [
+    "RINGRIFT_AGENTS",
+    "RINGRIFT_CA_FILE",
+    "RINGRIFT_CLUSTER",
+    "RINGRIFT_RECONNECT_TIMEOUT",
+    "RINGRIFT_QUEUE",
+    HIDDEN_VARIABLE,
+];
 
 /// Templates write an empty variable for a missing value.
 fn is_set(name: impl AsRef<OsStr>) -> bool {
