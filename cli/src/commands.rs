@@ -342,8 +342,8 @@ pub(crate) async fn carry_out(
             Ok(ExitCode::SUCCESS)
         }
         Command::Mode { command } => mode::run(connection, command, json).await,
-        Command::Token(token) => access::token(connection, token, json).await,
-        Command::Ca(authority) => access::authority(connection, authority, json).await,
+        Command::Token(token) => access::token(connection, flags, token, json).await,
+        Command::Ca(authority) => access::authority(connection, flags, authority, json).await,
         Command::Cluster(cluster) => cluster::run(connection, cluster, json).await,
         Command::Gauntlet(command) => gauntlet::carry_out(connection, command, json).await,
         Command::Tournament(tournament::Tournament::Run(run)) => {

@@ -33,25 +33,10 @@ async fn announce(app: &AppState, config: &Config, mut offer: Offer, listen: Soc
     tracing::info!("ready: offers {offers}. Try: ringrift submit --wait -- echo hello; {more}");
 }
 
-fn how_to_grow(advertised: &Advertised, listen: SocketAddr) -> String {
+const fn how_to_grow(advertised: &Advertised, listen: SocketAddr) -> &'static str {
     if listen.ip().is_loopback() && advertised.http_port.is_none() {
-        return "to add machines, start this agent with --listen and the address of this one"
-            .to_owned();
-    }
-    let address = advertised.http_address(listen.port());
-    format!("to add a machine, type there: ringrift-agent --join {address}")
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn others_are_told_to_join_the_advertised_address() {
-        for (http_port, end) in [(None, "--join gpu-1:8770"), (Some(41), "--join gpu-1:41")] {
-            let told =
-                Advertised { host: "gpu-1".into(), http_port, raft_port: None, swim_port: None };
-            assert!(how_to_grow(&told, "0.0.0.0:8770".parse().unwrap()).ends_with(end));
-        }
+        "to add machines, start this agent with --listen 0.0.0.0:8770"
+    } else {
+        "`ringrift ca invite` prints the line that adds a machine"
     }
 }

@@ -1,18 +1,22 @@
 //! `ringrift token` and `ringrift ca`.
 
+mod invitation;
+
 use std::process::ExitCode;
 use std::time::Duration;
 
+use invitation::{InvitationFlags, create};
 use ringrift_client::Client;
-use ringrift_wire::access::{AuthorityStatus, MadeToken, NewToken, TokenRole, Tokens};
+use ringrift_wire::access::{AuthorityStatus, NewToken, TokenRole, Tokens};
 
+use crate::connection::Connection;
 use crate::input::names::NodeName;
 use crate::output::{self, Failure};
 
 /// Make, list and revoke tokens.
 #[derive(Debug, clap::Subcommand)]
 pub(crate) enum Token {
-    /// Create an API token and print it. Its holder uses it in place of the cluster's secret.
+    /// Create an API token, and print it with the line that logs a laptop in. Its holder needs no secret.
     Create(NewTokenFlags),
     /// List the valid tokens.
     Ls,
@@ -37,6 +41,8 @@ pub(crate) struct NewTokenFlags {
     /// Lifetime of the token, such as `30d` [default: until it is revoked].
     #[arg(long, value_parser = humantime::parse_duration)]
     pub(crate) ttl: Option<Duration>,
+    #[command(flatten)]
+    invitation: InvitationFlags,
 }
 
 /// Let nodes join without the cluster's secret, and shut them out.
@@ -46,7 +52,7 @@ pub(crate) enum Authority {
     Ls,
     /// Print the cluster's CA certificate, for `curl --cacert`.
     Certificate,
-    /// Print a join token: `ringrift-agent --join HOST:PORT --join-token TOKEN`.
+    /// Create a join token, and print it with the line that adds a machine. That needs only a shell and curl.
     Invite {
         /// Let any number of agents join with it, such as all machines of one template.
         #[arg(long)]
@@ -57,6 +63,8 @@ pub(crate) enum Authority {
         /// Lifetime of the join token [default: 1h; with --reusable, until it is revoked].
         #[arg(long, value_parser = humantime::parse_duration)]
         ttl: Option<Duration>,
+        #[command(flatten)]
+        invitation: InvitationFlags,
     },
     /// Revoke a node's identity and rotate the gossip key.
     Revoke(NodeName),
@@ -66,11 +74,12 @@ pub(crate) enum Authority {
 
 pub(crate) async fn token(
     client: &Client,
+    connection: &Connection,
     command: Token,
     json: bool,
 ) -> Result<ExitCode, Failure> {
     let tokens: Tokens = match command {
-        Token::Create(NewTokenFlags { name, role, queue, ttl }) => {
+        Token::Create(NewTokenFlags { name, role, queue, ttl, invitation }) => {
             let ttl_seconds = ttl.map(|ttl| ttl.as_secs_f64());
             let in_queue = queue
                 .as_ref()
@@ -85,13 +94,9 @@ pub(crate) async fn token(
             let usage = format!(
                 "Its holder gives it with --token-file, or as `Authorization: Bearer`.{in_queue}{warning}"
             );
-            return create(
-                client,
-                &NewToken { name: Some(name), role, queue, ttl_seconds, reusable: false },
-                &usage,
-                json,
-            )
-            .await;
+            let wanted = NewToken { name: Some(name), role, queue, ttl_seconds, reusable: false };
+            create(client, connection, &wanted, invitation, &usage, json).await?;
+            return Ok(ExitCode::SUCCESS);
         }
         Token::Ls => client.get("/tokens").await?,
         Token::Revoke { name } => {
@@ -119,41 +124,29 @@ pub(crate) async fn token(
     Ok(ExitCode::SUCCESS)
 }
 
-/// Prints the token alone on standard output, so that it can go into a file.
-async fn create(
-    client: &Client,
-    wanted: &NewToken,
-    usage: &str,
-    json: bool,
-) -> Result<ExitCode, Failure> {
-    let made: MadeToken = client.post("/tokens", wanted).await?;
-    if json {
-        return output::json(&made).map(|()| ExitCode::SUCCESS);
-    }
-    output::line(&made.token);
-    output::note(&format!("This is the token {}. No command shows it again. {usage}", made.name));
-    Ok(ExitCode::SUCCESS)
-}
-
 pub(crate) async fn authority(
     client: &Client,
+    connection: &Connection,
     command: Authority,
     json: bool,
 ) -> Result<ExitCode, Failure> {
-    let status: AuthorityStatus = match &command {
-        Authority::Invite { reusable, name, ttl } => {
+    let wants_certificate = matches!(command, Authority::Certificate);
+    let status: AuthorityStatus = match command {
+        Authority::Invite { reusable, name, ttl, invitation } => {
             let wanted = NewToken {
-                name: name.clone(),
+                name,
                 role: TokenRole::Join,
                 queue: None,
                 ttl_seconds: ttl.map(|ttl| ttl.as_secs_f64()),
-                reusable: *reusable,
+                reusable,
             };
-            let who =
-                if *reusable { "Until `ringrift token revoke`, any agent" } else { "One agent" };
-            let usage =
-                format!("{who} joins with it: ringrift-agent --join HOST:PORT --join-token TOKEN");
-            return create(client, &wanted, &usage, json).await;
+            let usage = if reusable {
+                "It admits any number of machines, until `ringrift token revoke`."
+            } else {
+                "It admits one machine."
+            };
+            create(client, connection, &wanted, invitation, usage, json).await?;
+            return Ok(ExitCode::SUCCESS);
         }
         Authority::Ls | Authority::Certificate => client.get("/ca").await?,
         Authority::Revoke(node) => {
@@ -164,7 +157,7 @@ pub(crate) async fn authority(
     if json {
         return output::json(&status).map(|()| ExitCode::SUCCESS);
     }
-    if matches!(command, Authority::Certificate) {
+    if wants_certificate {
         output::line(status.certificates.trim_end());
         return Ok(ExitCode::SUCCESS);
     }
