@@ -63,6 +63,10 @@ pub(crate) struct Connection {
     /// HTTP proxy for all requests, as `http://HOST:PORT` or `http://USER:PASSWORD@HOST:PORT`.
     #[arg(long, env = "RINGRIFT_PROXY", value_name = "URL", hide_env_values = true, global = true)]
     pub(crate) proxy: Option<String>,
+    /// How long a command that waits for a run or for events goes on without a reply, such as `30m`, or `never` to give up
+    /// [default: never on a terminal, else after a minute or more].
+    #[arg(long, env = "RINGRIFT_RECONNECT_TIMEOUT", value_name = "TIME", value_parser = crate::patience::parse_timeout, global = true)]
+    pub(crate) reconnect_timeout: Option<Duration>,
     /// The authority of the stored cluster.
     #[arg(skip)]
     stored_ca: Option<String>,

@@ -61,6 +61,9 @@ async fn run(
     if let commands::Command::Logins(logins) = command {
         return commands::login::run(&args.connection, logins, args.json).await;
     }
+    if let Some(timeout) = args.connection.reconnect_timeout {
+        patience::set_timeout(timeout);
+    }
     args.connection.complete(command.needs_agent())?;
     if command.needs_agent() {
         connection::await_start(&args.connection).await;

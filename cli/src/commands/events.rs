@@ -7,13 +7,13 @@ use ringrift_client::Client;
 use ringrift_wire::event::{Event, Events};
 
 use crate::output::{self, Failure};
-use crate::patience::may_pass;
+use crate::patience::Outage;
 
 /// Events of one page.
 const PAGE: usize = 500;
 /// Seconds to wait for a page when following. It is shorter than the client's timeout.
 const WAIT_SECONDS: u32 = 10;
-/// Number of retries in a row when following, while the cluster does not reply or asks to wait.
+/// Number of retries in a row when a script follows, while the cluster does not reply or asks to wait.
 const RETRIES_MAX: u32 = 60;
 /// Pause before each retry.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
@@ -38,19 +38,18 @@ pub(crate) async fn run(
     json: bool,
 ) -> Result<ExitCode, Failure> {
     let mut after = args.after;
-    let mut silent = 0;
+    let mut outage = Outage::new(RETRIES_MAX);
     // Ends after the last kept event. When following, ends with the program or the cluster.
     loop {
         let page: Events = match client.get(&path(args, after)).await {
             Ok(page) => page,
-            Err(error) if args.follow && silent < RETRIES_MAX && may_pass(&error) => {
-                silent += 1;
+            Err(error) if args.follow && outage.is_outlasted(&error) => {
                 tokio::time::sleep(RETRY_PAUSE).await;
                 continue;
             }
             Err(error) => return Err(error.into()),
         };
-        silent = 0;
+        outage.end();
         // Without `--after`, the caller wants whatever is still kept, so a gap needs no note.
         if page.gap && after > 0 {
             let first = page.first_kept;

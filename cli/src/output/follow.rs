@@ -7,11 +7,11 @@ use ringrift_wire::run::RunStatus;
 use serde::de::DeserializeOwned;
 
 use crate::output::{self, Failure};
-use crate::patience::may_pass;
+use crate::patience::Outage;
 
 /// Pause between two looks.
 const POLL: Duration = Duration::from_millis(400);
-/// Looks without a reply after which a command gives up: more than a minute.
+/// Looks without a reply after which a script gives up: more than a minute.
 const SILENT_LOOKS_MAX: u32 = 150;
 /// Looks in a row at which no task runs, before the reason is printed: ten seconds.
 const STILL_LOOKS: u64 = 25;
@@ -46,24 +46,26 @@ pub(crate) struct Follower<'a, S> {
     concerns: fn(&S) -> Concerns<'_>,
     pause: Duration,
     still: u64,
+    outage: Outage,
     told: Vec<String>,
 }
 
 impl<'a, S: DeserializeOwned> Follower<'a, S> {
     pub(crate) fn new(client: &'a Client, path: String, concerns: fn(&S) -> Concerns<'_>) -> Self {
-        Self { client, path, concerns, pause: Duration::ZERO, still: 0, told: Vec::new() }
+        let outage = Outage::new(SILENT_LOOKS_MAX);
+        Self { client, path, concerns, pause: Duration::ZERO, still: 0, outage, told: Vec::new() }
     }
 
     /// Gets the status again, and prints its new concerns.
     pub(crate) async fn next(&mut self) -> Result<S, Failure> {
-        let mut silent = 0;
         let status = loop {
             tokio::time::sleep(std::mem::replace(&mut self.pause, POLL)).await;
             match self.client.get::<S>(&self.path).await {
-                Err(error) if may_pass(&error) && silent < SILENT_LOOKS_MAX => silent += 1,
+                Err(error) if self.outage.is_outlasted(&error) => {}
                 status => break status?,
             }
         };
+        self.outage.end();
         let Concerns { troubles, runs } = (self.concerns)(&status);
         troubles
             .iter()

@@ -20,7 +20,7 @@ use ringrift_wire::work::PendingReason;
 use super::log::{self, Followed, FreshOutput};
 use super::warnings::EngineWarnings;
 use crate::output::{self, Failure, crosstable};
-use crate::patience::may_pass;
+use crate::patience::Outage;
 
 /// Pause between two looks at the run.
 const POLL: Duration = Duration::from_millis(250);
@@ -28,7 +28,7 @@ const POLL: Duration = Duration::from_millis(250);
 const DECLINED_LOOKS_MAX: u32 = 20;
 /// Without a terminal, one line is printed every this many looks.
 const LOOKS_PER_LINE: u32 = 8;
-/// Looks without a reply after which the view gives up. This takes more than a minute, since each try waits
+/// Looks without a reply after which a script gives up. This takes more than a minute, since each try waits
 /// too.
 const SILENT_LOOKS_MAX: u32 = 240;
 
@@ -82,12 +82,12 @@ async fn follow(client: &Client, run_id: &str, quiet: bool) -> Result<RunStatus,
     let mut client = client.clone();
     let mut view = View::open(quiet);
     let mut output = Followed::as_if_local(run_id);
-    let mut silent = 0;
+    let mut outage = Outage::new(SILENT_LOOKS_MAX);
     let mut warnings = EngineWarnings::default();
     loop {
         match client.run(run_id).await {
             Ok(status) => {
-                silent = 0;
+                outage.end();
                 view.show(&status);
                 for warning in warnings.look(&client, &status).await {
                     view.complain(&warning);
@@ -106,7 +106,7 @@ async fn follow(client: &Client, run_id: &str, quiet: bool) -> Result<RunStatus,
                 }
             }
             // There is an election, or the agent is gone. The next look asks another agent.
-            Err(error) if may_pass(&error) && silent < SILENT_LOOKS_MAX => silent += 1,
+            Err(error) if outage.is_outlasted(&error) => {}
             Err(error) => return Err(error.into()),
         }
         if let Ok(status) = client.status().await {
