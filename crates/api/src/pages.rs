@@ -8,6 +8,7 @@ pub(crate) mod actions;
 pub(crate) mod login;
 pub(crate) mod of_cluster;
 pub(crate) mod of_runs;
+pub(crate) mod relative;
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -143,15 +144,14 @@ pub(crate) async fn instead(route: MatchedPath, request: Request, next: Next) ->
             .is_some_and(|it| it.as_bytes().starts_with(b"text/html,application/xhtml"))
         && !headers.contains_key(header::AUTHORIZATION)
         && !headers.contains_key(TOKEN_HEADER);
-    match PAGES_OF_ROUTES.iter().find(|(own, _)| wants_page && *own == route.as_str()) {
-        Some((_, page)) if page.ends_with('/') => Redirect::to(&format!(
-            "{page}{}",
-            request.uri().path().rsplit('/').next().unwrap_or_default()
-        ))
-        .into_response(),
-        Some((_, page)) => Redirect::to(page).into_response(),
-        None => next.run(request).await,
-    }
+    let found = PAGES_OF_ROUTES.iter().find(|(own, _)| wants_page && *own == route.as_str());
+    let Some((_, page)) = found else {
+        return next.run(request).await;
+    };
+    let path = request.uri().path();
+    let id = if page.ends_with('/') { path.rsplit('/').next().unwrap_or_default() } else { "" };
+    let page = page.trim_start_matches('/');
+    Redirect::to(&format!("{}{page}{id}", relative::way_to_root(path))).into_response()
 }
 
 /// The style sheet or a script.

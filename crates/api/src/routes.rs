@@ -382,4 +382,5 @@ pub(crate) fn pages(app: &AppState, routes: Router) -> Router<AppState> {
         .route("/ui/claimers", get(pages::claimers).route_layer(demand))
         .route("/ui/assets/{name}", get(pages::asset))
         .layer(map_response(pages::protected))
+        .layer(from_fn(pages::relative::links))
 }

@@ -25,7 +25,7 @@ async function follow() {
 // The part after # reaches no server, and so no log.
 function logIn() {
   const given = new URLSearchParams(location.hash.slice(1));
-  const form = document.querySelector('form[action="/ui/login"]');
+  const form = document.querySelector('form[action$="/ui/login"]');
   if (form && given.has("code")) {
     history.replaceState(null, "", location.pathname);
     form.elements.secret.type = "hidden";

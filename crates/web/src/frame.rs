@@ -103,6 +103,17 @@ impl Page {
     }
 }
 
+/// Lets the links, forms and scripts of a written page begin with `root` in place of a slash.
+#[must_use]
+pub fn with_root(html: &str, root: &str) -> String {
+    let mut html = html.to_owned();
+    for attribute in ["href", "action", "src"] {
+        // The quotes of all values are escaped, so this finds only attributes.
+        html = html.replace(&format!(" {attribute}=\"/"), &format!(" {attribute}=\"{root}"));
+    }
+    html
+}
+
 #[derive(Template)]
 #[template(path = "page.html")]
 struct Frame<'a> {

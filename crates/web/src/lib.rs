@@ -13,7 +13,7 @@ mod parts;
 mod picture;
 pub mod survey;
 
-pub use frame::{Made, Page};
+pub use frame::{Made, Page, with_root};
 pub use parts::chart::Chart;
 
 const STYLE: &str = include_str!("../assets/app.css");

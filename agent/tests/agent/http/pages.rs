@@ -89,9 +89,9 @@ async fn a_browser_sees_runs_after_a_login_alone() {
     let wrong = log_in(&agent, "guess").await;
     assert_eq!((wrong.status, wrong.header("set-cookie")), (401, None));
     for (next, page) in [
-        ("/ui/runs/secret-plan", "/ui/runs/secret-plan"),
-        ("//elsewhere", "/dashboard"),
-        ("/ui/../..//elsewhere", "/dashboard"),
+        ("/ui/runs/secret-plan", "../ui/runs/secret-plan"),
+        ("//elsewhere", "../dashboard"),
+        ("/ui/../..//elsewhere", "../dashboard"),
     ] {
         let right =
             browse(&agent, Method::POST, "/ui/login", "", &format!("secret=s3cret&next={next}"))
@@ -144,10 +144,10 @@ async fn a_browser_gets_the_page_of_a_route_and_a_program_its_json() {
     let agent = start("--slots 0 --token s3cret").await;
     submit(&agent, "r").await;
     for (route, page) in [
-        ("/", "/dashboard"),
-        ("/runs/r", "/ui/runs/r"),
-        ("/nodes", "/ui/nodes"),
-        ("/work/status", "/work_queue"),
+        ("/", "./dashboard"),
+        ("/runs/r", "../ui/runs/r"),
+        ("/nodes", "./ui/nodes"),
+        ("/work/status", "../work_queue"),
     ] {
         assert_eq!(open(&agent, route, "").await.header("location"), Some(page));
         assert!(
@@ -243,7 +243,7 @@ async fn an_action_needs_the_right_and_a_form_of_our_own_and_ends_with_its_token
     let changed = browse(&client, Method::POST, "/ui/do/priority/r", &anna, "priority=77").await;
     assert_eq!(
         (changed.status, changed.header("location")),
-        (303, Some("/ui/runs/r")),
+        (303, Some("../../../ui/runs/r")),
         "{changed:?}"
     );
     let events = leader.get("/events?kinds=run_changed").await.ok();

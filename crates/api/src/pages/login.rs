@@ -158,6 +158,11 @@ pub(crate) async fn enter(
 }
 
 async fn let_in(app: AppState, connection: &Caller, request: Request) -> Result<Response, Failure> {
+    // A reverse proxy may end the browser's TLS, or begin its own.
+    let is_encrypted = match request.headers().get(header::ORIGIN) {
+        Some(origin) => origin.as_bytes().starts_with(b"https://"),
+        None => connection.is_encrypted,
+    };
     let FormBody(Filled { secret, next }) = FormBody::from_request(request, &()).await?;
     let secret = secret.trim();
     let mut shown = Request::new(()).into_parts().0;
@@ -175,7 +180,7 @@ async fn let_in(app: AppState, connection: &Caller, request: Request) -> Result<
         "That is neither the secret of this cluster, nor a token that may see all queues."
     };
     Ok(match reader {
-        Some(reader) => welcome(&app, connection, &reader, &next),
+        Some(reader) => welcome(&app, is_encrypted, &reader, &next),
         None => form(&app, &next, Some(problem)),
     })
 }
@@ -228,11 +233,10 @@ fn form(app: &AppState, next: &str, problem: Option<&str>) -> Response {
 }
 
 /// Gives a browser its cookie, and leads it to the page that it asked for.
-fn welcome(app: &AppState, connection: &Caller, reader: &Reader, next: &str) -> Response {
+fn welcome(app: &AppState, is_encrypted: bool, reader: &Reader, next: &str) -> Response {
     let value = signed(app, &text_of("login", now(app).saturating_add(LOGIN_SECONDS), reader));
     let [plain, encrypted] = cookie_names(app);
-    let (name, secure) =
-        if connection.is_encrypted { (encrypted, "; Secure") } else { (plain, "") };
+    let (name, secure) = if is_encrypted { (encrypted, "; Secure") } else { (plain, "") };
     // People open pages by links from a chat. With `Strict` the browser would send no cookie there. `Lax` gives other sites no
     // more power: they cannot read the pages, and an action needs a form of our own.
     let cookie =

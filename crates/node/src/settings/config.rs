@@ -247,7 +247,7 @@ impl Config {
             allowed_hosts: args
                 .allow_host
                 .into_iter()
-                .chain(receivers::host_of_pages(&args.notify))
+                .chain(receivers::hosts_of_pages(&args.notify))
                 .collect(),
             zone: zone_name(args.zone)?,
             profile: profile(&args.consensus_profile)?,

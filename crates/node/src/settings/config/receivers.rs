@@ -139,8 +139,16 @@ pub(super) fn all(args: NotifyArgs) -> Result<Vec<Receiver>, ConfigError> {
 }
 
 /// The links in messages lead there, so browsers may call the agent by that name.
-pub(super) fn host_of_pages(args: &NotifyArgs) -> Option<String> {
-    url(args.pages_url.as_ref()?).ok()?.host_str().map(str::to_owned)
+pub(super) fn hosts_of_pages(args: &NotifyArgs) -> Vec<String> {
+    let Some(pages) = pages_url(args) else { return Vec::new() };
+    let host = pages.host_str().unwrap_or_default();
+    // The header `Origin` has the port too.
+    let with_port = pages.port().map(|port| format!("{host}:{port}"));
+    with_port.into_iter().chain([host.to_owned()]).collect()
+}
+
+pub(super) fn pages_url(args: &NotifyArgs) -> Option<Url> {
+    url(args.pages_url.as_ref()?).ok()
 }
 
 fn read(path: &Path) -> Result<BTreeMap<String, WrittenReceiver>, String> {
