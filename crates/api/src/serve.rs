@@ -7,6 +7,7 @@
 //! [`REQUEST_TIMEOUT`]. One that never shows the secret loses its place when others need it ([`Places`]).
 
 mod linger;
+mod task_path;
 
 use std::io;
 use std::mem::MaybeUninit;
@@ -336,6 +337,7 @@ fn handler(
 ) -> impl Fn(hyper::Request<Incoming>) -> Oneshot<Router, axum::extract::Request> {
     move |request| {
         let mut request = request.map(linger::lingering);
+        task_path::encode_again(request.uri_mut());
         if let Some(caller) = &caller {
             request.extensions_mut().insert(caller.clone());
         }
