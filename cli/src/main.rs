@@ -79,6 +79,9 @@ async fn run(
     if let Some(id) = command.id_mut() {
         input::last::resolve(&connection, id).await?;
     }
+    if let commands::Command::Ui(ui) = &mut command {
+        ui.has_tunnel = tunnel.is_some();
+    }
     let is_for_browser = matches!(command, commands::Command::Ui(_));
     let outcome = commands::carry_out(&connection, &args.connection, args.json, command).await;
     connection.close().await;

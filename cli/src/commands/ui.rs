@@ -19,6 +19,9 @@ pub(crate) struct Ui {
     /// Only print the address.
     #[arg(long)]
     pub(crate) print: bool,
+    /// Whether the kubectl plugin forwards a port for the browser.
+    #[arg(skip)]
+    pub(crate) has_tunnel: bool,
     #[arg(long, env = "DISPLAY", hide = true)]
     pub(crate) display: Option<OsString>,
     #[arg(long, env = "WAYLAND_DISPLAY", hide = true)]
@@ -56,10 +59,11 @@ fn for_browser(address: &str) -> String {
 }
 
 pub(crate) async fn run(client: &Client, args: &Ui, json: bool) -> Result<ExitCode, Failure> {
-    let path = client.get_text("/ui/code").await?;
+    let link = client.get_text(&format!("/ui/code?external={}", !args.has_tunnel)).await?;
     let run = args.run_id.as_ref().map(|id| format!("&run={id}")).unwrap_or_default();
     // The agent that replied is there, and it knows which codes were used.
-    let url = format!("{}{path}{run}", for_browser(client.address()));
+    let root = if link.starts_with('/') { for_browser(client.address()) } else { String::new() };
+    let url = format!("{root}{link}{run}");
     if json {
         output::json(&Address { url: &url })?;
     } else {
@@ -89,6 +93,7 @@ mod tests {
         let ui = |print, display: Option<&str>| Ui {
             run_id: None,
             print,
+            has_tunnel: false,
             display: display.map(Into::into),
             wayland_display: None,
         };

@@ -86,6 +86,8 @@ pub struct HttpPort {
     /// Places for requests in progress.
     pub(crate) places: observe::Places,
     pub notifier: Notifier,
+    /// The external URL of the pages.
+    pages_url: Option<String>,
     /// The pages of the last seconds.
     pages: pages::Recent,
     known_outputs: v1::uploads::KnownOutputs,
@@ -149,6 +151,7 @@ impl AppState {
             places: observe::Places::new(),
             logins: Places::new(Semaphore::MAX_PERMITS, login::LOGINS_MAX),
             notifier: Notifier::new(config.receivers.clone()),
+            pages_url: config.pages_url.clone(),
             pages: pages::Recent::default(),
             row_files: RowFiles::default(),
             known_outputs: v1::uploads::KnownOutputs::default(),

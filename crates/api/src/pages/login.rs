@@ -28,7 +28,7 @@ use ringrift_wire::routes;
 
 use crate::AppState;
 use crate::middleware::auth::{self, Caller};
-use crate::middleware::body::FormBody;
+use crate::middleware::body::{FormBody, UrlQuery};
 use crate::middleware::forward::LOGIN_HEADER;
 use crate::pages;
 use crate::v1::reports;
@@ -124,9 +124,17 @@ struct Filled {
     next: String,
 }
 
+#[derive(serde::Deserialize)]
+pub(crate) struct CodeQuery {
+    /// Whether the path follows the external URL of the pages, if there is one.
+    #[serde(default)]
+    external: bool,
+}
+
 /// The path that logs a browser in once, with the rights of the caller.
 pub(crate) async fn code(
     State(app): State<AppState>,
+    UrlQuery(CodeQuery { external }): UrlQuery<CodeQuery>,
     headers: HeaderMap,
 ) -> Result<String, Failure> {
     let mut chance = [0; 16];
@@ -135,7 +143,8 @@ pub(crate) async fn code(
     let caller = Reader::new(&app, caller::current(), &headers)
         .ok_or_else(|| Failure::internal("the caller has no name"))?;
     let text = text_of("code", now(&app).saturating_add(CODE_SECONDS), &caller);
-    Ok(format!("/ui/login#code={}", signed(&app, &format!("{text}.{}", hex::encode(chance)))))
+    let root = app.port.pages_url.as_deref().filter(|_| external).unwrap_or_default();
+    Ok(format!("{root}/ui/login#code={}", signed(&app, &format!("{text}.{}", hex::encode(chance)))))
 }
 
 /// The page with the form.

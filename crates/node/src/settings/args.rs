@@ -339,7 +339,7 @@ pub struct NotifyArgs {
     #[arg(long, env = "RINGRIFT_RECEIVERS_FILE", value_name = "PATH")]
     pub receivers_file: Option<PathBuf>,
 
-    /// External URL of the web UI, such as `https://ringrift.example.com`. Messages then link to it
+    /// External URL of the web UI, such as `https://ringrift.example.com`. Messages and `ringrift ui` then link to it
     #[arg(long, env = "RINGRIFT_PAGES_URL", value_name = "URL")]
     pub pages_url: Option<String>,
 }

@@ -157,6 +157,8 @@ pub struct Config {
     pub join_token: Option<String>,
     /// Host names under which people may call, beside the usual ones.
     pub allowed_hosts: Vec<String>,
+    /// The external URL of the web UI, without a last slash.
+    pub pages_url: Option<String>,
     /// The machines that fail together with this one.
     pub zone: Option<ZoneName>,
     /// How fast a silent leader is replaced.
@@ -249,6 +251,8 @@ impl Config {
                 .into_iter()
                 .chain(receivers::hosts_of_pages(&args.notify))
                 .collect(),
+            pages_url: receivers::pages_url(&args.notify)
+                .map(|url| url.as_str().trim_end_matches('/').to_owned()),
             zone: zone_name(args.zone)?,
             profile: profile(&args.consensus_profile)?,
             voters: voter_policy(args.voters, args.replace_voters_after)?,
