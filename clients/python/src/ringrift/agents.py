@@ -20,6 +20,7 @@ from typing import IO, Any, Deque, Dict, Iterator, List, NamedTuple, Optional, S
 from urllib.parse import urlsplit
 
 from . import secret
+from .network import CA_FILE, CONNECT_SECONDS_MAX, PROXY, Network, OtherSecret, host_and_port
 from .pickle_context import IS_FOR_CLUSTER, READER
 from .problem import RingRiftError, invalid
 from .wire import Session, Status
@@ -27,11 +28,7 @@ from .wire import Session, Status
 AGENTS = "RINGRIFT_AGENTS"
 DEFAULT_PORT = 8770
 DEFAULT_AGENT = "127.0.0.1:8770"
-AGENT_NAME = "agent.ringrift.internal"
-"""The name in the certificate of every agent."""
 
-CONNECT_SECONDS_MAX = 2.0
-"""A machine that vanished does not refuse a connection; it stays silent."""
 KEPT_SECONDS_MAX = 5.0
 """A connection serves the next read within this time. Agents close unused ones after 10 s."""
 CONNECTIONS_KEPT = 6
@@ -50,6 +47,8 @@ PASSING_CODES = frozenset(
     }
 )
 """Refusals that pass within seconds, such as those during an election."""
+AGENT_AWAY = (502, 503, 504)
+"""The statuses with which a gateway says that its agent does not reply."""
 PAUSES = (0.25, 0.5, 1.0, 2.0, 4.0)
 """Seconds before each repeat after such a refusal. Together they are longer than an election."""
 
@@ -119,6 +118,9 @@ class Reply(NamedTuple):
 
     def foreign(self) -> RingRiftError:
         """The error for a reply that no agent sent."""
+        if self.status == 413:
+            text = "a proxy there limits the size of requests; for nginx, set client_max_body_size 0"
+            return RingRiftError("FOREIGN_REPLY", f"{self.address} replied 413: {text}")
         text = f"{self.address} replied {self.status} with a body that is not from RingRift"
         return RingRiftError("FOREIGN_REPLY", f"{text}: give the address of an agent with agents=")
 
@@ -130,7 +132,7 @@ class NoReply(Exception):
         super().__init__(str(cause) or type(cause).__name__)
         self.address = address
         self.was_sent = was_sent
-        self.is_other_secret = isinstance(cause, ssl.SSLCertVerificationError)
+        self.is_other_secret = isinstance(cause, OtherSecret)
 
 
 class Connection:
@@ -171,7 +173,8 @@ def usual_agents() -> List[str]:
 class Agents:
     """The addresses of a cluster's agents. The one that replied last is asked first."""
 
-    # Pickles of released versions lack these two.
+    # Pickles of released versions lack these.
+    _network = Network()
     _token_file: Optional[str] = None
     _marks: Tuple[bytes, ...] = ()
     """They name the cluster of an unpickled client until it has found its credentials."""
@@ -182,6 +185,7 @@ class Agents:
         secrets: List[str],
         timeout: float,
         token_file: Union[str, os.PathLike[str], None] = None,
+        network: Network = Network(),
     ) -> None:
         if addresses is None:
             addresses = usual_agents()
@@ -190,10 +194,11 @@ class Agents:
         self._secrets = secrets
         self._token_file = None if token_file is None else os.path.abspath(token_file)
         self._timeout = timeout
-        self._tls: Optional[ssl.SSLContext] = None
         self._addresses: Tuple[str, ...] = tuple(map(self._url, addresses))
         if not self._addresses:
             raise invalid("agents", "must have at least one HOST:PORT")
+        urls = [self._url(address) for address in addresses if address.strip().startswith("https://")]
+        self._network = network._replace(gateways=tuple(urls))
         self._first = 0
         self.is_known_upgraded = False
         self.wait_seconds_max = (timeout or TRANSFER_SECONDS_MAX) / 2
@@ -217,17 +222,19 @@ class Agents:
         self.__dict__.update(state)
         reader = READER.get()
         if reader is not None:
-            self._adopt(reader._secrets)
+            self._adopt(reader._secrets, reader._network.proxy)
 
     def __deepcopy__(self, _memo: Dict[int, Any]) -> Agents:
         return restored(self._state())
 
     def _state(self) -> Dict[str, Any]:
         """A copy makes its own connections."""
-        return {**self.__dict__, "_tls": None, "confirmed": {}, "_kept": collections.deque(maxlen=CONNECTIONS_KEPT)}
+        return {**self.__dict__, "confirmed": {}, "_kept": collections.deque(maxlen=CONNECTIONS_KEPT)}
 
     def _state_without_credentials(self) -> Dict[str, Any]:
         state = self._state()
+        # The proxy belongs to this machine, and may have a password.
+        state["_network"] = self._network._replace(proxy=None, ca_file=None)
         if state["_secrets"]:
             state["_marks"] = tuple(map(secret.mark_of, state["_secrets"]))
             state["_secrets"] = []
@@ -242,21 +249,28 @@ class Agents:
         path = self._token_file or os.environ.get(secret.TOKEN_FILE)
         if path and not os.path.isfile(path):
             return False
-        return credentials_here(self._token_file) == self._secrets
+        return (self._secrets, self._network.proxy) == next(self._credentials_here())
 
-    def _adopt(self, secrets: List[str]) -> None:
+    def _credentials_here(self) -> Iterator[Tuple[List[str], Optional[str]]]:
+        """The secrets that this machine has, each with its proxy."""
+        proxy = os.environ.get(PROXY) or None
+        yield credentials_here(self._token_file), proxy
+        if self._token_file is not None:
+            yield credentials_here(None), proxy
+
+    def _adopt(self, secrets: List[str], proxy: Optional[str]) -> None:
         """Takes the credentials if it has been unpickled without any, and they belong to its cluster."""
         if self._marks and any(secret.mark_of(one) in self._marks for one in secrets):
             self._secrets = secrets
+            self._network = self._network._replace(proxy=proxy)
             self._marks = ()
 
     def _need_credentials(self) -> None:
         """Loading a pickle must not fail, since a function may name a client without using it."""
         if not self._marks:
             return
-        if self._token_file is not None:
-            self._adopt(credentials_here(self._token_file))
-        self._adopt(credentials_here(None))
+        for secrets, proxy in self._credentials_here():
+            self._adopt(secrets, proxy)
         if self._marks:
             raise RingRiftError("UNAUTHORIZED", NO_CREDENTIALS)
 
@@ -303,9 +317,19 @@ class Agents:
     def environment(self) -> Dict[str, str]:
         """The environment in which the `ringrift` command uses these agents."""
         self._need_credentials()
-        env = {name: value for name, value in os.environ.items() if name not in (secret.TOKEN, secret.TOKEN_FILE)}
-        token = {secret.TOKEN: "\n".join(self._secrets)} if self._secrets else {}
-        return {**env, **token, AGENTS: ",".join(self._turns())}
+        own = {
+            AGENTS: ",".join(map(self._as_given, self._turns())),
+            secret.TOKEN: "\n".join(self._secrets),
+            secret.TOKEN_FILE: None,
+            PROXY: self._network.proxy,
+            CA_FILE: self._network.ca_file,
+        }
+        inherited = {name: value for name, value in os.environ.items() if name not in own}
+        return {**inherited, **{name: value for name, value in own.items() if value}}
+
+    def _as_given(self, url: str) -> str:
+        """The command would take an https:// address for a gateway."""
+        return url.removeprefix("https://") if self._secrets and url not in self._network.gateways else url
 
     def patch(self, path: str, body: object) -> Any:
         """Changes something once. A repeat could undo a later change of somebody else."""
@@ -360,16 +384,21 @@ class Agents:
                 if error.was_sent and not request.may_repeat:
                     text = f"{address} did not reply ({error}); the request may or may not have taken effect"
                     raise RingRiftError("UNANSWERED", text) from error
-                # Another secret explains more than a port where no agent listens.
-                lost = lost if lost is not None and lost.is_other_secret else error
+                # Another secret or a gateway explains more than a port where no agent listens.
+                explains_more = lost is not None and (lost.is_other_secret or lost.address in self._network.gateways)
+                lost = lost if explains_more else error
                 self._first += 1
         if lost is not None and lost.is_other_secret:
             text = f"{lost.address} has a different secret from this client. {NAME_THE_SECRET}"
             raise RingRiftError("UNAUTHORIZED", text) from lost
-        text = (
-            f"no agent replies at {self} ({lost}). Start one with `ringrift-agent`, or give another address"
-        )
-        raise RingRiftError("UNREACHABLE", f"{text} with agents= or {AGENTS}") from lost
+        raise RingRiftError("UNREACHABLE", f"no agent replies at {self} ({lost}){self._remedy()}") from lost
+
+    def _remedy(self) -> str:
+        if urlsplit(self._addresses[0]).hostname in ("127.0.0.1", "::1", "localhost"):
+            return f". Start one with `ringrift-agent`, or give another address with agents= or {AGENTS}"
+        if self._network.proxy is None and (os.environ.get("HTTPS_PROXY") or os.environ.get("https_proxy")):
+            return f". HTTPS_PROXY does not count here; if the way needs it, give it as proxy= or {PROXY}"
+        return ""
 
     def _turns(self) -> Iterator[str]:
         """All addresses, beginning with the preferred one."""
@@ -410,12 +439,16 @@ class Agents:
             # An agent may refuse an upload before it has read it. Its reply says why.
             with contextlib.suppress(*((ConnectionError, ssl.SSLEOFError) if request.source else ())):
                 body = request.source or request.body
-                connection.http.request(request.method, request.path, body, self._headers(request))
+                path = urlsplit(connection.address).path + request.path
+                connection.http.request(request.method, path, body, self._headers(request))
             response = connection.http.getresponse()
             reply = Reply(connection.address, response.status, receive(response, request.sink))
         except BaseException:
             connection.http.close()
             raise
+        if reply.status in AGENT_AWAY and reply.code() is None:
+            connection.http.close()
+            raise http.client.HTTPException(f"it replied {reply.status}: a proxy there gets no reply from an agent")
         if connection.keep():
             self._kept.append(connection)
         return reply
@@ -436,21 +469,8 @@ class Agents:
         return headers
 
     def _connect(self, address: str) -> http.client.HTTPConnection:
-        parts = urlsplit(address)
-        host, port = parts.hostname or "", parts.port or (443 if parts.scheme == "https" else 80)
-        stream = socket.create_connection((host, port), CONNECT_SECONDS_MAX)
-        stream.settimeout(self._timeout)
-        try:
-            # Otherwise the request waits 40 ms until the agent has acknowledged the end of the TLS handshake.
-            stream.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            if parts.scheme == "https":
-                self._tls = self._tls or secret.tls(self._secrets)
-                stream = self._tls.wrap_socket(stream, server_hostname=AGENT_NAME)
-        except BaseException:
-            stream.close()
-            raise
-        connection = http.client.HTTPConnection(host, port, blocksize=TRANSFER_BLOCK_BYTES)
-        connection.sock = stream
+        connection = http.client.HTTPConnection(*host_and_port(urlsplit(address)), blocksize=TRANSFER_BLOCK_BYTES)
+        connection.sock = self._network.connect(address, self._secrets, self._timeout)
         return connection
 
     def _url(self, address: str) -> str:

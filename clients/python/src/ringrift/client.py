@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Callable, Dict, Iterable, List, Mapping, Optional, Sequence, Tuple
 from typing import Hashable, Literal, Sized, TypedDict, TypeVar, Union, cast, overload
 
-from . import attachment, blobs, secret, staleness
+from . import attachment, blobs, network, secret, staleness
 from .agents import Agents
 from .capture import Code
 from .empty import EmptyRun
@@ -77,6 +77,9 @@ class Client:
     machine. `token` is the content of a token file, and `token_file` its path. `timeout` is the number of
     seconds after which a silent agent is given up and the next one is asked.
 
+    With an API token, an address can be the `https://` URL of a reverse proxy, and `ca_file` (`RINGRIFT_CA_FILE`) names
+    its authority if that is no public one. `proxy` (`RINGRIFT_PROXY`) is an HTTP proxy for all requests.
+
     Threads may share a client, and processes may get a copy. A task gets its copy without the credentials, and looks
     for those of the same cluster on its node.
     """
@@ -87,8 +90,11 @@ class Client:
         token: Optional[str] = None,
         token_file: Union[str, os.PathLike[str], None] = None,
         timeout: float = 15.0,
+        *,
+        proxy: Optional[str] = None,
+        ca_file: Union[str, os.PathLike[str], None] = None,
     ) -> None:
-        self._agents = Agents(agents, secret.find(token, token_file), timeout, token_file)
+        self._agents = Agents(agents, secret.find(token, token_file), timeout, token_file, network.find(proxy, ca_file))
         self._bundles: Dict[Hashable, str] = {}
 
     def __repr__(self) -> str:

@@ -25,6 +25,7 @@ KNOWN_AGENTS_MAX = 4
 SECRETS_MAX = 2
 """One secret, or two while it is changed: the new one, which is sent, and the old one."""
 
+API_TOKEN = re.compile("rrt_([0-9a-f]{16})([0-9a-f]{64})_.*")
 SALT = b"ringrift secret v1"
 PRIME = 2**255 - 19
 CURVE = -121665 * pow(121666, -1, PRIME) % PRIME
@@ -83,6 +84,11 @@ def parse(text: str, source: str) -> List[str]:
     return secrets
 
 
+def is_api_token(secret: str) -> bool:
+    """Whether it comes from `ringrift token create`."""
+    return API_TOKEN.fullmatch(secret) is not None
+
+
 def tls(secrets: List[str]) -> ssl.SSLContext:
     """Settings that accept agents with one of these secrets, and nobody else."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
@@ -94,7 +100,7 @@ def tls(secrets: List[str]) -> ssl.SSLContext:
 
 def pin(secret: str) -> Tuple[bytes, bytes]:
     """The mark in the authority's name, and its public key. A token of `ringrift token create` carries both."""
-    token = re.fullmatch("rrt_([0-9a-f]{16})([0-9a-f]{64})_.*", secret)
+    token = API_TOKEN.fullmatch(secret)
     if token:
         return bytes.fromhex(token[1]), bytes.fromhex(token[2])
     derived = hmac.digest(SALT, secret.encode(), "sha256")
