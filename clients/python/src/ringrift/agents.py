@@ -19,14 +19,14 @@ from multiprocessing.reduction import ForkingPickler
 from typing import IO, Any, Deque, Dict, Iterator, List, NamedTuple, Optional, Sequence, Tuple, Union
 from urllib.parse import urlsplit
 
-from . import secret
+from . import clusters, secret
+from .clusters import DEFAULT_PORT
 from .network import CA_FILE, CONNECT_SECONDS_MAX, PROXY, Network, OtherSecret, host_and_port
 from .pickle_context import IS_FOR_CLUSTER, READER
 from .problem import RingRiftError, invalid
 from .wire import Session, Status
 
 AGENTS = "RINGRIFT_AGENTS"
-DEFAULT_PORT = 8770
 DEFAULT_AGENT = "127.0.0.1:8770"
 
 KEPT_SECONDS_MAX = 5.0
@@ -234,7 +234,7 @@ class Agents:
     def _state_without_credentials(self) -> Dict[str, Any]:
         state = self._state()
         # The proxy belongs to this machine, and may have a password.
-        state["_network"] = self._network._replace(proxy=None, ca_file=None)
+        state["_network"] = self._network._replace(proxy=None, ca_file=None, cluster=None)
         if state["_secrets"]:
             state["_marks"] = tuple(map(secret.mark_of, state["_secrets"]))
             state["_secrets"] = []
@@ -249,7 +249,10 @@ class Agents:
         path = self._token_file or os.environ.get(secret.TOKEN_FILE)
         if path and not os.path.isfile(path):
             return False
-        return (self._secrets, self._network.proxy) == next(self._credentials_here())
+        marks = set(map(secret.mark_of, self._secrets))
+        # An unpickled client takes the first ones of its cluster.
+        found = (pair for pair in self._credentials_here() if marks & set(map(secret.mark_of, pair[0])))
+        return next(found, ([], None)) == (self._secrets, self._network.proxy)
 
     def _credentials_here(self) -> Iterator[Tuple[List[str], Optional[str]]]:
         """The secrets that this machine has, each with its proxy."""
@@ -257,6 +260,9 @@ class Agents:
         yield credentials_here(self._token_file), proxy
         if self._token_file is not None:
             yield credentials_here(None), proxy
+        with contextlib.suppress(RingRiftError):
+            for cluster in clusters.read()[1].values():
+                yield cluster.secrets, proxy or cluster.proxy
 
     def _adopt(self, secrets: List[str], proxy: Optional[str]) -> None:
         """Takes the credentials if it has been unpickled without any, and they belong to its cluster."""
@@ -323,6 +329,7 @@ class Agents:
             secret.TOKEN_FILE: None,
             PROXY: self._network.proxy,
             CA_FILE: self._network.ca_file,
+            clusters.CLUSTER: self._network.cluster,
         }
         inherited = {name: value for name, value in os.environ.items() if name not in own}
         return {**inherited, **{name: value for name, value in own.items() if value}}

@@ -9,8 +9,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Callable, Dict, Iterable, List, Mapping, Optional, Sequence, Tuple
 from typing import Hashable, Literal, Sized, TypedDict, TypeVar, Union, cast, overload
 
-from . import attachment, blobs, network, secret, staleness
-from .agents import Agents
+from . import attachment, blobs, connection, network, staleness
 from .capture import Code
 from .empty import EmptyRun
 from .executor import Executor
@@ -73,9 +72,10 @@ class Client:
     """A client of the agents at `agents`, each `HOST:PORT`: a list, or a text with commas.
 
     Without arguments it finds the agents and the cluster's secret as the command line does: in
-    `RINGRIFT_AGENTS`, `RINGRIFT_CLUSTER_AUTH_TOKEN` and `RINGRIFT_CLUSTER_AUTH_TOKEN_FILE`, else on this
-    machine. `token` is the content of a token file, and `token_file` its path. `timeout` is the number of
-    seconds after which a silent agent is given up and the next one is asked.
+    `RINGRIFT_AGENTS`, `RINGRIFT_CLUSTER_AUTH_TOKEN` and `RINGRIFT_CLUSTER_AUTH_TOKEN_FILE`, else in the current
+    cluster of `ringrift login`, else on this machine. `cluster` (`RINGRIFT_CLUSTER`) names another stored cluster.
+    `token` is the content of a token file, and `token_file` its path. `timeout` is the number of seconds after which
+    a silent agent is given up and the next one is asked.
 
     With an API token, an address can be the `https://` URL of a reverse proxy, and `ca_file` (`RINGRIFT_CA_FILE`) names
     its authority if that is no public one. `proxy` (`RINGRIFT_PROXY`) is an HTTP proxy for all requests.
@@ -91,10 +91,11 @@ class Client:
         token_file: Union[str, os.PathLike[str], None] = None,
         timeout: float = 15.0,
         *,
+        cluster: Optional[str] = None,
         proxy: Optional[str] = None,
         ca_file: Union[str, os.PathLike[str], None] = None,
     ) -> None:
-        self._agents = Agents(agents, secret.find(token, token_file), timeout, token_file, network.find(proxy, ca_file))
+        self._agents = connection.find(agents, token, token_file, timeout, cluster, network.find(proxy, ca_file))
         self._bundles: Dict[Hashable, str] = {}
 
     def __repr__(self) -> str:

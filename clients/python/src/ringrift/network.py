@@ -40,6 +40,8 @@ class Network(NamedTuple):
     """Those of gateways as PEM, in place of the public ones."""
     gateways: tuple[str, ...] = ()
     """The addresses that were given as `https://` URLs. Only there may an API token go to a server that is no agent."""
+    cluster: str | None = None
+    """The stored cluster from which the rest may come."""
 
     def connect(self, url: str, secrets: list[str], timeout: float | None) -> socket.socket:
         """Opens a connection on which the first secret may be sent."""

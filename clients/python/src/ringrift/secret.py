@@ -45,9 +45,17 @@ def find(token: Optional[str], token_file: Union[str, os.PathLike[str], None]) -
         token, token_file = os.environ.get(TOKEN) or None, os.environ.get(TOKEN_FILE) or None
     if token is not None:
         return parse(token, "the token")
-    path = Path(token_file) if token_file is not None else default_file()
-    if path is None or (token_file is None and not path.exists()):
-        return []
+    return of_this_machine() if token_file is None else read(Path(token_file))
+
+
+def of_this_machine() -> List[str]:
+    """The secrets that the first agent of this user made, if there is one."""
+    path = default_file()
+    return read(path) if path is not None and path.exists() else []
+
+
+def read(path: Path) -> List[str]:
+    """The secrets in a token file."""
     try:
         return parse(path.read_text(encoding="utf-8"), f"the token file {path}")
     except (OSError, UnicodeDecodeError) as error:
