@@ -175,6 +175,8 @@ class Agents:
 
     # Pickles of released versions lack these.
     _network = Network()
+    reconnect_timeout: Optional[float] = None
+    has_had_reply = False
     _token_file: Optional[str] = None
     _marks: Tuple[bytes, ...] = ()
     """They name the cluster of an unpickled client until it has found its credentials."""
@@ -386,7 +388,9 @@ class Agents:
         lost = None
         for address in self._turns():
             try:
-                return self._send(address, request)
+                reply = self._send(address, request)
+                self.has_had_reply = True
+                return reply
             except NoReply as error:
                 if error.was_sent and not request.may_repeat:
                     text = f"{address} did not reply ({error}); the request may or may not have taken effect"

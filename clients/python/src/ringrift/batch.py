@@ -89,7 +89,7 @@ class Batch:
                 self._wait_seconds = min(self._wait_seconds * POLL_GROWTH, POLL_SECONDS_MAX)
                 self._read(wait.result() if wait else run.look(self._heard))
         except Exception as error:
-            if not is_passing(error, self._heard):
+            if not is_passing(run._agents, error, self._heard):
                 fail(self.futures.values(), error)
                 self.futures.clear()
         if not self.futures:

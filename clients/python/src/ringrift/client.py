@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Callable, Dict, Iterable, List, Mapping, Optional, Sequence, Tuple
 from typing import Hashable, Literal, Sized, TypedDict, TypeVar, Union, cast, overload
 
-from . import attachment, blobs, connection, network, staleness
+from . import attachment, blobs, connection, network, patience, staleness
 from .capture import Code
 from .empty import EmptyRun
 from .executor import Executor
@@ -80,6 +80,9 @@ class Client:
     With an API token, an address can be the `https://` URL of a reverse proxy, and `ca_file` (`RINGRIFT_CA_FILE`) names
     its authority if that is no public one. `proxy` (`RINGRIFT_PROXY`) is an HTTP proxy for all requests.
 
+    On a terminal and in a notebook, waiting for a run outlasts any time without a reply. Elsewhere it ends after a
+    minute. `reconnect_timeout` (`RINGRIFT_RECONNECT_TIMEOUT`) sets that time in seconds, and can be `math.inf`.
+
     Threads may share a client, and processes may get a copy. A task gets its copy without the credentials, and looks
     for those of the same cluster on its node.
     """
@@ -94,8 +97,10 @@ class Client:
         cluster: Optional[str] = None,
         proxy: Optional[str] = None,
         ca_file: Union[str, os.PathLike[str], None] = None,
+        reconnect_timeout: Optional[float] = None,
     ) -> None:
         self._agents = connection.find(agents, token, token_file, timeout, cluster, network.find(proxy, ca_file))
+        self._agents.reconnect_timeout = patience.find(reconnect_timeout)
         self._bundles: Dict[Hashable, str] = {}
 
     def __repr__(self) -> str:

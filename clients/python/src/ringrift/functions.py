@@ -123,7 +123,7 @@ class Calls(Generic[Result]):
                     heard = time.monotonic()
                     view.show(status)
                     before = taken
-                    for entry in read(status, taken):
+                    for entry in self._until_outage(read(status, taken), heard):
                         yield entry
                         taken, pause = taken + 1, POLL_SECONDS_MIN
                         if taken == self._count:
@@ -136,6 +136,14 @@ class Calls(Generic[Result]):
                 pause = min(pause * POLL_GROWTH, POLL_SECONDS_MAX)
         finally:
             view.close()
+
+    def _until_outage(self, values: Iterator[Tuple[int, Result]], heard: float) -> Iterator[Tuple[int, Result]]:
+        """Ends early if the cluster has stopped replying, so that the next look waits for it."""
+        try:
+            yield from values
+        except RingRiftError as error:
+            if error.code != "UNREACHABLE" or self.run.look(heard) is not None:
+                raise
 
     def _in_order(self, status: RunStatus, at: int) -> Iterator[Tuple[int, Result]]:
         """The values from this index on, up to the first one that is not there yet."""
@@ -154,7 +162,11 @@ class Calls(Generic[Result]):
 
     def _in_any_order(self, marks: bytearray, status: RunStatus, taken: int) -> Iterator[Tuple[int, Result]]:
         for result, pickled in self._new_results(marks, status, taken):
-            yield result["index"], self._value(result, pickled)
+            # It counts as known only once its value is here.
+            marks[result["index"]] = MISSING
+            value = self._value(result, pickled)
+            marks[result["index"]] = KNOWN
+            yield result["index"], value
         if status["failed"] or status["phase"] != "active":
             if call := self.run.first_task("failed" if status["failed"] else "cancelled"):
                 raise self._failure(call, status)

@@ -14,11 +14,11 @@ from pathlib import Path
 from typing import Any, Callable, Dict, Iterator, List, Optional, Sequence, Tuple, Union
 from urllib.parse import quote
 
-from . import blobs, fetching, staleness
+from . import blobs, fetching, patience, staleness
 from .agents import PASSING_CODES, Agents
 from .pauses import Pausing, finish
 from .problem import RingRiftError
-from .progress import Progress, notice
+from .progress import Progress, notice, warn_once
 from .spec import present
 from .values import PICKLED
 from .views import RunStatusView
@@ -33,8 +33,8 @@ POLL_GROWTH = 1.5
 """The time between two looks at a run grows, so that a short run is not held up and a long one costs little."""
 FEW_TASKS = 100
 """While more are unfinished, results gather for a moment between two reads."""
-SILENT_SECONDS_MAX = 60.0
-"""Time without a reply after which waiting ends."""
+WARN_AFTER_SECONDS = 10.0
+"""An election is shorter, and needs no warning."""
 LOOKS_PER_LEARNING = 20
 """Looks at runs after which the client asks for the addresses of other agents again."""
 FAILURES_NAMED_MAX = 5
@@ -128,7 +128,7 @@ class Run:
         try:
             return read()
         except RingRiftError as error:
-            if not is_passing(error, heard):
+            if not is_passing(self._agents, error, heard):
                 raise
             return None
 
@@ -375,9 +375,17 @@ class Results:
         return importlib.import_module("pandas").DataFrame(list(self))
 
 
-def is_passing(error: Exception, heard: float) -> bool:
+def is_passing(agents: Agents, error: Exception, heard: float) -> bool:
     """Whether waiting goes on after this error. `heard` is when the cluster last replied."""
-    return is_outage(error) and time.monotonic() - heard <= SILENT_SECONDS_MAX
+    timeout = agents.reconnect_timeout
+    if timeout is None:
+        timeout = patience.usual_seconds(agents.has_had_reply)
+    lasted = time.monotonic() - heard
+    if not is_outage(error) or lasted > timeout:
+        return False
+    if lasted > WARN_AFTER_SECONDS:
+        warn_once(f"{error}; still trying")
+    return True
 
 
 def is_outage(error: BaseException) -> bool:

@@ -180,7 +180,7 @@ class TrainingRun:
                 if has_reached(status, last):
                     return self.status()
             except RingRiftError as error:
-                if not is_passing(error, heard):
+                if not is_passing(self._agents, error, heard):
                     raise
             if timeout is not None and time.monotonic() - began >= timeout:
                 raise RingRiftError("RUN_ACTIVE", "; ".join([f"{self.training_id} goes on after {timeout:g} s", *why]))
