@@ -3,7 +3,8 @@
 //! The word after the language says where a block runs. Without one it is the first machine; "```sh gpu-2" is the second
 //! machine of a cluster, and those blocks come last. `kubernetes` stands for a cluster, where `e2e.rs` runs them.
 //! `developers` marks commands that build or test the project, and so cannot run in a test. `make empty-root` runs the block
-//! that is marked `release`. `provider` needs Slurm or a cloud account, and no test runs it.
+//! that is marked `release`. `provider` needs Slurm or a cloud account, and no test runs it. The programs in
+//! `tests/scripts/network` run those marked `head`, `laptop`, `fleet`, `node` and `gateway`.
 //!
 //! Needs root, for namespaces.
 #![expect(clippy::unwrap_used, clippy::panic, reason = "a test says what failed by failing")]
@@ -19,6 +20,7 @@ use ringrift_product::documents::{Block, blocks};
 const DOCUMENTS: &[&str] = &[
     "README.md",
     "docs/tutorials/install.md",
+    "docs/tutorials/rented.md",
     "docs/tutorials/kubernetes.md",
     "docs/tutorials/sweep.md",
     "docs/tutorials/gauntlet.md",
@@ -40,6 +42,7 @@ const DOCUMENTS: &[&str] = &[
     "docs/guides/data.md",
     "docs/guides/checkpoints.md",
     "docs/guides/kubernetes.md",
+    "docs/guides/login.md",
     "docs/guides/web-ui.md",
     "docs/guides/other-tools.md",
     "docs/reference/queue-api.md",
@@ -147,6 +150,7 @@ fn in_order() -> Vec<Block> {
         match block.place.as_str() {
             "" => first.push(block),
             "kubernetes" | "developers" | "release" | "provider" => {}
+            "head" | "laptop" | "fleet" | "node" | "gateway" => {}
             "gpu-1" => last.push(block),
             // A third machine joins like the second one.
             "gpu-2" => {
