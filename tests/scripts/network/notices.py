@@ -65,17 +65,34 @@ class Handler(BaseHTTPRequestHandler):
         pass
 
 
-def reclaim(provider, head, spot):
+def start_spot(provider, name, spot, *more):
     """The agent runs in the router's namespace, whose loopback has the stand-in. `spot` is its directory."""
     server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
     server.provider = provider
     server.has_notice = False
     threading.Thread(target=server.serve_forever, daemon=True).start()
-    name = provider.__name__
-    flags = f"--node-id {name} --data-dir {spot / name} --listen 10.1.0.1:8770 --join {head.address} --disk-limit 100"
-    notices = f"--spot-notices {name} --spot-endpoint http://127.0.0.1:{server.server_port} --leave-exit-code 7"
+    flags = f"--node-id {name} --data-dir {spot / name} --listen 10.1.0.1:8770 --disk-limit 100 --leave-exit-code 7"
+    notices = f"--spot-notices {provider.__name__} --spot-endpoint http://127.0.0.1:{server.server_port}"
     with (spot / f"{name}.log").open("wb") as log:
-        agent = subprocess.Popen(["ringrift-agent", *flags.split(), *notices.split()], stdout=log, stderr=log)
+        command = ["ringrift-agent", *flags.split(), *notices.split(), *more]
+        return server, subprocess.Popen(command, stdout=log, stderr=log)
+
+
+def reclaim_the_founder(head):
+    """The only voter is a spot machine. The head joins it, and inherits the cluster with its runs."""
+    server, agent = start_spot(aws, "founder", head.folder)
+    head.start_agent("--slots", "0", "--join", "10.1.0.1:8770")
+    wait_for("the head is healthy", lambda: head.get("/health"))
+    head.ringrift("submit", "--wait", "--run-id", "early", "--", "echo", '{"kept": 1}')
+    server.has_notice = True
+    assert agent.wait(30) == 7, (head.folder / "founder.log").read_text()
+    wait_for("the head is the only voter", lambda: head.get("/status")["voter_node_ids"] == ["m0"])
+    assert "0,1" in head.ringrift("results", "early", "--csv")
+
+
+def reclaim(provider, head, spot):
+    name = provider.__name__
+    server, agent = start_spot(provider, name, spot, "--join", head.address)
     started = spot / f"{name}.started"
     head.ringrift("submit", "--scratch", "--run-id", name, "--", "sh", "-c", TASK, str(started))
     wait_for("the task runs", started.exists)
@@ -92,8 +109,7 @@ def reclaim(provider, head, spot):
 
 
 with network(2) as (head, heir):
-    head.start_agent("--slots", "0")
-    wait_for("the head is healthy", lambda: head.get("/health"))
+    reclaim_the_founder(head)
     for provider in (aws, gcp, azure):
         reclaim(provider, head, heir.folder)
     heir.start_agent()
