@@ -265,6 +265,17 @@ impl Command {
         }
     }
 
+    /// The name of the command, if it looks into `/proc` or runs the agent's program.
+    pub(crate) const fn part_for_linux(&self) -> Option<&'static str> {
+        match self {
+            Self::Autoscale(_) => Some("autoscale"),
+            Self::Checkpoint => Some("checkpoint"),
+            Self::Doctor(doctor) if doctor.local => Some("doctor --local"),
+            Self::Node(_) => Some("node"),
+            _ => None,
+        }
+    }
+
     /// The run, task or item that the command is about; `None` if it ends or forgets it. The newest run may be that of
     /// somebody else.
     pub(crate) fn id_mut(&mut self) -> Option<&mut String> {

@@ -53,6 +53,12 @@ async fn run(
     mut args: commands::Args,
     access: Option<kubectl::Access>,
 ) -> Result<ExitCode, output::Failure> {
+    if !cfg!(target_os = "linux")
+        && let Some(name) = args.command.part_for_linux()
+    {
+        let text = format!("`ringrift {name}` needs Linux; run it on a machine of the cluster");
+        return Err(output::Failure::usage(text));
+    }
     // A task may be unable to read the connection's settings, and needs none.
     if matches!(args.command, commands::Command::Checkpoint) {
         return commands::checkpoint::run(args.json);

@@ -61,6 +61,12 @@ impl From<ClientError> for Failure {
                 message: format!("no agent replies at {tried} ({cause})."),
                 exit: EXIT_UNREACHABLE,
             },
+            ClientError::Unreachable { tried, cause } if !cfg!(target_os = "linux") => Self {
+                message: format!(
+                    "no agent replies at {tried} ({cause}). Agents need Linux; name a cluster with `ringrift login`."
+                ),
+                exit: EXIT_UNREACHABLE,
+            },
             ClientError::Unreachable { tried, cause } => Self {
                 message: format!(
                     "no agent replies at {tried} ({cause}). Start one with `ringrift-agent`, or name \

@@ -19,7 +19,7 @@ from hatchling.builders.hooks.plugin.interface import BuildHookInterface
 from hatchling.metadata.core import load_toml
 from hatchling.metadata.plugin.interface import MetadataHookInterface
 
-PROGRAMS = ("ringrift", "ringrift-agent", "ringrift-match")
+PROGRAMS = {"Linux": ("ringrift", "ringrift-agent", "ringrift-match"), "Darwin": ("ringrift",)}
 CLIENT = "clients/python"
 BUILD_TOOLS = {"cargo": "Rust with rustup", "make": "GNU Make", "cc": "a C compiler", "strip": "binutils"}
 CLIENT_ALONE = f"For the Python client alone, run `pip install {CLIENT}` in a clone."
@@ -42,14 +42,14 @@ class ProgramsHook(BuildHookInterface[Any]):
         folder = os.environ.get("RINGRIFT_PROGRAMS")
         if not folder and not self.config.get("compile"):
             return
-        if platform.system() != "Linux":
-            sys.exit(f"ringrift: the programs need Linux, and this is {platform.system()}. {CLIENT_ALONE}")
+        if platform.system() not in PROGRAMS:
+            sys.exit(f"ringrift: the programs need Linux or macOS, and this is {platform.system()}. {CLIENT_ALONE}")
         if not folder:
             # The directory lives as long as the hook, which outlasts the writing of the wheel.
             self.compiled = TemporaryDirectory()
             folder = self.compiled.name
             compile_programs(Path(self.root), Path(folder))
-        paths = [Path(folder, name) for name in PROGRAMS]
+        paths = [Path(folder, name) for name in PROGRAMS[platform.system()]]
         if missing := [path.name for path in paths if not path.is_file()]:
             sys.exit(f"ringrift: RINGRIFT_PROGRAMS names {Path(folder).resolve()}, which lacks {', '.join(missing)}.")
         build_data["shared_scripts"] = {str(path): path.name for path in paths}
@@ -64,16 +64,23 @@ def compile_programs(root: Path, destination: Path) -> None:
     if missing := [f"{tool} (install {package})" for tool, package in BUILD_TOOLS.items() if not shutil.which(tool)]:
         sys.exit(f"ringrift: cannot build the programs, because PATH lacks {', '.join(missing)}. {CLIENT_ALONE}")
     target = root / (os.environ.get("CARGO_TARGET_DIR") or "target")
-    if subprocess.call(["make", "static"], cwd=root, env={**os.environ, "CARGO_TARGET_DIR": str(target)}):
-        sys.exit("ringrift: `make static` failed; its output is above.")
-    built = target / f"{platform.machine()}-unknown-linux-gnu" / "release"
-    for name in PROGRAMS:
+    if platform.system() == "Darwin":
+        command = ["cargo", "build", "--locked", "--release", "--package", "ringrift-cli"]
+        built = target / "release"
+    else:
+        command = ["make", "static"]
+        built = target / f"{platform.machine()}-unknown-linux-gnu" / "release"
+    if subprocess.call(command, cwd=root, env={**os.environ, "CARGO_TARGET_DIR": str(target)}):
+        sys.exit(f"ringrift: `{' '.join(command)}` failed; its output is above.")
+    for name in PROGRAMS[platform.system()]:
         subprocess.check_call(["strip", "-o", destination / name, built / name])
 
 
 def platform_of(programs: List[Path]) -> str:
     """The platform tag. Static programs run on any Linux. A dynamic one names its loader in its first page."""
     machine = platform.machine()
+    if platform.system() == "Darwin":
+        return f"macosx_11_0_{machine}"
     if any(b"/ld-linux" in program.read_bytes()[:4_096] for program in programs):
         return f"linux_{machine}"
     return f"manylinux_2_17_{machine}.musllinux_1_1_{machine}"

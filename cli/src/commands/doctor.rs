@@ -51,7 +51,8 @@ pub(crate) async fn run(client: &Client, flags: Doctor, json: bool) -> Result<Ex
         Ok(status) => findings.extend(of_cluster(client, &status, &flags, json).await?),
         Err(error) => {
             let is_about_here = flags.installation.is_empty() && flags.node.is_none();
-            findings.push(unreachable(error, is_default && is_about_here));
+            findings
+                .push(unreachable(error, is_default && is_about_here && cfg!(target_os = "linux")));
             if is_about_here {
                 findings.extend(of_machine(&flags).await);
             }
@@ -133,6 +134,10 @@ async fn of_cluster(
 }
 
 async fn of_machine(flags: &Doctor) -> Vec<Finding> {
+    // No agent can run here.
+    if !cfg!(target_os = "linux") {
+        return Vec::new();
+    }
     let findings = match ask_program(flags).await {
         Ok(report) => {
             let version = cluster::version(report.build.as_ref(), &report.version);

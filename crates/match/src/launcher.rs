@@ -11,7 +11,7 @@ use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Command, ExitCode};
 
-use rustix::process::{Pid, Signal};
+use rustix::process::Pid;
 
 /// Engines yield to everything else on the machine, first of all to the agent's heartbeats.
 pub const ENGINE_NICE: i32 = 10;
@@ -27,7 +27,7 @@ pub fn launch(parent: i32, nice: i32, argv: &[OsString]) -> ExitCode {
     let Some((program, arguments)) = argv.split_first() else {
         return ExitCode::from(EXIT_CANNOT_EXECUTE);
     };
-    let tied = rustix::process::set_parent_process_death_signal(Some(Signal::KILL));
+    let tied = die_with_parent();
     // The runner may have died before the wish was known: then this process has a new parent.
     let orphaned = rustix::process::getppid().map(Pid::as_raw_pid) != Some(parent);
     if orphaned {
@@ -44,6 +44,17 @@ pub fn launch(parent: i32, nice: i32, argv: &[OsString]) -> ExitCode {
     // The runner reads this where it expects the engine's first words.
     let _ = writeln!(io::stdout(), "{REFUSAL}{program:?}: {error}{}", hint(Path::new(program)));
     ExitCode::from(EXIT_CANNOT_EXECUTE)
+}
+
+#[cfg(target_os = "linux")]
+fn die_with_parent() -> rustix::io::Result<()> {
+    rustix::process::set_parent_process_death_signal(Some(rustix::process::Signal::KILL))
+}
+
+/// Other systems get this crate only for the CLI's readers of books and games.
+#[cfg(not(target_os = "linux"))]
+const fn die_with_parent() -> rustix::io::Result<()> {
+    Err(rustix::io::Errno::NOSYS)
 }
 
 /// A name without `/` is looked for in `PATH` alone.
