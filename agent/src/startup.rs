@@ -262,8 +262,7 @@ impl Agent {
             detours: Detours::default(),
         };
         let shells = base.open_shells(&config).await?;
-        let swim_address = shells.requests.gossip.advertised_address();
-        let work = Work::new(&config, &base, swim_address, chance)?;
+        let work = Work::new(&config, &base, &shells.requests.gossip, chance)?;
         let service = Service::new(shells, config.clone(), &base, &work.offer, None)?;
         Ok(Self { config, base, service, work, identity })
     }

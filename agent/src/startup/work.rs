@@ -10,6 +10,7 @@ use ringrift_blobs::data::Data;
 use ringrift_client::Client;
 use ringrift_core::limits;
 use ringrift_hardware::gpus::GpuProbe;
+use ringrift_net::gossip::Gossip;
 use ringrift_node::cluster::ssh::SshMachines;
 use ringrift_node::local::capacity::Offer;
 use ringrift_node::local::gpus;
@@ -37,11 +38,11 @@ pub(super) struct Work {
 }
 
 impl Work {
-    /// `swim` is the address of this agent's gossip, and `chance` is random.
+    /// `chance` is random.
     pub(super) fn new(
         config: &Config,
         base: &Base,
-        swim: SocketAddr,
+        gossip: &Gossip,
         chance: u64,
     ) -> Result<Self, RunError> {
         let Base { node_id, data_dir, authenticator, http_listen, listener: _, detours } = base;
@@ -103,7 +104,8 @@ impl Work {
             membership: config.membership,
             http,
             advertise: config.advertise.host.clone(),
-            swim,
+            swim: gossip.advertised_address(),
+            swim_listen: gossip.listen_address(),
             match_program: config.match_program.clone(),
             authenticator: authenticator.clone(),
             detours: detours.clone(),

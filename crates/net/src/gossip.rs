@@ -128,7 +128,7 @@ impl Gossip {
             Ok(Envelope::new(authenticator.clone(), &config.cluster, session))
         };
         let envelope = new_envelope()?;
-        let calls = SealedCalls::new(peers, new_envelope()?);
+        let calls = SealedCalls::new(peers.clone(), new_envelope()?);
         let machine = Membership::new(identity, config.profile, seed);
         let (sender, inbox) = inbox::open().map_err(|cause| GossipError::Thread { cause })?;
         let (roster_sender, roster) = watch::channel(Arc::from(machine.roster()));
@@ -146,7 +146,7 @@ impl Gossip {
         let mut detector = Detector::new(
             machine,
             envelope,
-            authenticator,
+            &peers,
             listen_address,
             socket,
             publish,

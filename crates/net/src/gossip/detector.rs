@@ -16,6 +16,8 @@ use tokio::sync::{mpsc, watch};
 use super::envelope::{self, Envelope, Unopened};
 use super::inbox::{GossipInbox, GossipSender, REQUESTS_MAX, Request};
 use super::seeds::{self, Seeds};
+use crate::detours::Detours;
+use crate::peers::Peers;
 
 /// Room for the largest datagram that may be ours, and a byte by which a larger one shows itself.
 const DATAGRAM_BYTES: usize = PACKET_BYTES_MAX + envelope::OVERHEAD_BYTES + 1;
@@ -49,6 +51,7 @@ pub(super) struct Detector {
     timers: Timers,
     envelope: Envelope,
     authenticator: Authenticator,
+    detours: Detours,
     /// The address of the socket. There is no socket while SWIM does not run.
     listen: SocketAddr,
     socket: Option<UdpSocket>,
@@ -71,7 +74,7 @@ impl Detector {
     pub(super) fn new(
         machine: Membership,
         envelope: Envelope,
-        authenticator: Authenticator,
+        peers: &Peers,
         listen: SocketAddr,
         socket: Option<UdpSocket>,
         publish: Publish,
@@ -82,7 +85,8 @@ impl Detector {
             machine,
             timers: Timers::default(),
             envelope,
-            authenticator,
+            authenticator: peers.authenticator().clone(),
+            detours: peers.detours().clone(),
             listen,
             socket,
             problem: None,
@@ -259,7 +263,8 @@ impl Detector {
         for (to, packet) in datagrams {
             // A full socket loses the datagram, as any network may.
             if let (Some(socket), Some(datagram)) = (&self.socket, self.envelope.seal(&packet))
-                && let Err(error) = socket.send_to(&datagram, to)
+                && let Err(error) =
+                    socket.send_to(&datagram, self.detours.resolve_for_datagrams(to))
             {
                 tracing::debug!(%to, %error, "could not send a datagram");
             }

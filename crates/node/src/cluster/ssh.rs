@@ -79,10 +79,12 @@ pub struct SshMachines {
     pub http: SocketAddr,
     /// Where others find it.
     pub advertise: String,
+    /// The advertised address of its gossip, and the one that it listens on.
     pub swim: SocketAddr,
+    pub swim_listen: SocketAddr,
     pub match_program: Option<PathBuf>,
     pub authenticator: Authenticator,
-    /// This agent calls its tunnels directly, since a firewall may close their ports at its advertised address.
+    /// This agent and its machines reach each other directly, since a firewall may close the ports of its advertised address.
     pub detours: Detours,
     /// Seed of ports and pauses.
     pub chance: u64,
@@ -102,6 +104,9 @@ impl SshMachines {
                     return;
                 }
             };
+            let head = host_and_port(&self.advertise, self.http.port());
+            self.detours.add(&head, &own_address(self.http).to_string());
+            self.detours.add_for_datagrams(self.swim, own_address(self.swim_listen));
             let mut kept = JoinSet::new();
             for (number, host) in (0_u64..).zip(self.ssh.hosts.clone()) {
                 let chance = StdRng::seed_from_u64(self.chance.wrapping_add(number));
@@ -153,7 +158,7 @@ impl Machine {
                 backoff.reset();
             }
             if now.saturating_sub(self.seen) > MISSED_AFTER {
-                self.gossip = None;
+                self.end_gossip();
             }
             tokio::select! {
                 () = stop.cancelled() => break,
@@ -162,6 +167,12 @@ impl Machine {
         }
         if let Some(gossip) = self.gossip {
             gossip.leave().await;
+        }
+    }
+
+    fn end_gossip(&mut self) {
+        if let Some(gossip) = self.gossip.take() {
+            self.machines.detours.remove_for_datagrams(gossip.advertised_address());
         }
     }
 
@@ -270,7 +281,7 @@ impl Machine {
         port: u16,
     ) -> Result<(), String> {
         // Two that gossip under one name would fight each other.
-        self.gossip = None;
+        self.end_gossip();
         let (joiner, obstacle) = self.joiner(port)?;
         let gossip = joiner.gossip.clone();
         let joined = tokio::time::timeout(BEAT, joiner.run(CancellationToken::new())).await;
@@ -278,6 +289,8 @@ impl Machine {
             let obstacle = obstacle.borrow().clone();
             return Err(obstacle.unwrap_or_else(|| "the cluster does not reply".to_owned()));
         }
+        let via = own_address(gossip.listen_address());
+        self.machines.detours.add_for_datagrams(gossip.advertised_address(), via);
         self.gossip = Some(gossip);
         let line = serde_json::to_string(settings).map_err(|error| error.to_string())? + "\n";
         stdin.write_all(line.as_bytes()).await.map_err(|error| error.to_string())
@@ -300,10 +313,7 @@ impl Machine {
         };
         let peers =
             Peers::new(authenticator.clone(), gossip.profile).map_err(|error| error.to_string())?;
-        let head = host_and_port(advertise, http.port());
-        let to_head = Detours::default();
-        to_head.add(&head, &own_address(*http).to_string());
-        let gossip = Gossip::start(gossip, peers.with_detours(to_head))
+        let gossip = Gossip::start(gossip, peers.with_detours(self.machines.detours.clone()))
             .map_err(|error| error.to_string())?;
         let (joining, obstacle) = watch::channel(None);
         let own = Join {
