@@ -18,6 +18,10 @@ pub(crate) async fn membership(
     State(app): State<AppState>,
     request: Request,
 ) -> Result<Vec<u8>, Failure> {
+    if app.requests.upstream.is_some() {
+        let text = "the agent that started this one over SSH gossips for it";
+        return Err(Failure::problem(Code::OtherCluster, text));
+    }
     let gossip = &app.requests.gossip;
     Ok(gossip.calls.seal(&gossip.reply_to(opened(&app, request).await?).await))
 }

@@ -129,13 +129,40 @@ impl Joiner {
                 self.found(&consensus).await?;
                 return Ok(Entered::Settled);
             }
-            (Some(_) | None, Entry::Tethered { .. }) => {
+            (Some(_) | None, Entry::Tethered { upstream }) => {
                 self.joining.send_replace(None);
+                self.learn_cluster(upstream).await?;
                 return Ok(Entered::Settled);
             }
             (Some(_) | None, Entry::Join { .. } | Entry::Found) => {}
         }
         self.ask_around().await
+    }
+
+    /// Facts are sealed with the cluster's name, which an agent over SSH gets from no admission.
+    async fn learn_cluster(&self, upstream: String) -> Result<(), JoinError> {
+        let client = self.client_of(&upstream)?;
+        loop {
+            if let Ok(members) = client.members().await {
+                self.gossip.set_cluster(&members.cluster_id).await;
+                return Ok(());
+            }
+            tokio::time::sleep(PAUSE_MAX).await;
+        }
+    }
+
+    fn client_of(&self, address: &str) -> Result<Client, JoinError> {
+        let trust = self.authenticator.trust();
+        let client = Client::of_agent_behind(
+            self.proxy.as_ref(),
+            &[address.to_owned()],
+            trust,
+            JOIN_TIMEOUT,
+        );
+        client.map_err(|error| JoinError::System {
+            what: "set up an HTTP client",
+            cause: error.to_string(),
+        })
     }
 
     async fn found(&self, consensus: &Consensus) -> Result<(), JoinError> {
@@ -276,16 +303,7 @@ impl Joiner {
         let mut for_good = false;
         let mut by_name = false;
         for address in addresses {
-            let client = Client::of_agent_behind(
-                self.proxy.as_ref(),
-                std::slice::from_ref(address),
-                self.authenticator.trust(),
-                JOIN_TIMEOUT,
-            );
-            let client = client.map_err(|error| JoinError::System {
-                what: "set up an HTTP client",
-                cause: error.to_string(),
-            })?;
+            let client = self.client_of(address)?;
             let joined = match self.is_unreachable(&client).await {
                 Ok(true) => return Ok(JoinRound::Unreachable),
                 Ok(false) => {

@@ -122,6 +122,10 @@ impl SharedFacts {
     }
 
     fn partner(&self) -> Option<String> {
+        // An agent that was started over SSH knows no members.
+        if let Some(upstream) = &self.requests.upstream {
+            return Some(upstream.clone());
+        }
         // Suspected members count, or overload would start the exchange in a large cluster.
         let living = self.requests.gossip.count_living();
         if living > NODES_MAX {
