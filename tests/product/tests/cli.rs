@@ -15,6 +15,7 @@ mod files;
 mod kubectl;
 mod large;
 mod leaving;
+mod login;
 mod long_tests;
 mod output;
 mod programs;

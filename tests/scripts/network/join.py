@@ -4,7 +4,7 @@ import os
 import re
 import subprocess
 
-from machines import SECRET, firewall, network, shell, wait_for
+from machines import SECRET, blocks, firewall, network, shell, wait_for
 
 PUBLIC = "203.0.113.1"
 
@@ -70,6 +70,21 @@ def behind_nat(machines):
         machine.kill()
 
 
+def as_in_the_manual(head, second):
+    """Two machines with the secret, whose ports are all open."""
+    firewall()
+    first_start = blocks("docs/operations/deploy.md", "sh gpu-1")[0]
+    second_start = blocks("docs/operations/deploy.md", "sh gpu-2")[0].splitlines()[-1]
+    for machine, command in ((head, first_start), (second, second_start)):
+        command = command.replace("10.0.0.1", head.address).replace("10.0.0.2", second.address)
+        variables = f"RINGRIFT_CLUSTER_AUTH_TOKEN={SECRET} RINGRIFT_NODE_ID=own-{machine.name}"
+        machine.process = machine.begin(f"{variables} exec {command}")
+    wait_for("the head is healthy", lambda: head.get("/health"))
+    makes_an_output(head, second, f"own-{second.name}")
+    head.kill()
+    second.kill()
+
+
 def over_ssh(head, box):
     firewall()
     shell(f"rm -r {head.folder}/data")
@@ -77,7 +92,10 @@ def over_ssh(head, box):
     start(head, "--listen", "0.0.0.0:8770", "--advertise", PUBLIC, *ssh)
     wait_for("the head is healthy", lambda: head.get("/health"))
     makes_an_output(head, box, "box")
-    assert re.search("box +.*alive", head.ringrift("status"))
+    # Several probes pass meanwhile.
+    wait_for("the head has run for a while", lambda: head.get("/status")["uptime_seconds"] > 12)
+    assert re.search("box +.*alive", head.ringrift("status")) and "WARN" not in head.log(), head.log()
+    wait_for("the head has the machine's facts", lambda: head.get("/status")["peers"]["box"]["facts"], 30)
 
 
 with network(6) as machines:
@@ -86,5 +104,6 @@ with network(6) as machines:
         nft add rule ip test in ip daddr {PUBLIC} tcp dport 8770 dnat to 10.1.0.2
         nft add rule ip test out ct status dnat masquerade""")
     behind_nat(machines)
+    as_in_the_manual(machines[0], machines[2])
     over_ssh(machines[0], machines[1])
     print("each machine ran a task, and the head fetched its output")

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import json
 import os
+import re
 import subprocess
 import tempfile
 import time
@@ -12,6 +13,7 @@ import urllib.request
 from pathlib import Path
 from typing import Any, Callable, Iterator
 
+ROOT = Path(__file__).resolve().parents[3]
 SECRET = "secret-of-this-test"
 HTTP = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
@@ -24,6 +26,11 @@ def firewall(*rules: str) -> None:
     """Replaces the rules for packets between machines."""
     lines = ["flush chain ip test between", *(f"add rule ip test between {rule}" for rule in rules)]
     subprocess.run(["nft", "-f", "-"], input="\n".join(lines).encode(), check=True)
+
+
+def blocks(document: str, kind: str) -> list[str]:
+    """The blocks of a document that begin with these words, such as `sh head`."""
+    return re.findall(f"^```{kind}\n(.*?)^```", (ROOT / document).read_text(), re.MULTILINE | re.DOTALL)
 
 
 def wait_for(what: str, condition: Callable[[], object], seconds: float = 60) -> float:
@@ -52,6 +59,22 @@ class Machine:
     def spawn(self, *command: str) -> None:
         with (self.folder / "log").open("wb") as log:
             self.process = subprocess.Popen(["nsenter", f"--net=/run/netns/{self.name}", *command], stdout=log, stderr=log)
+
+    def begin(self, script: str, log: str = "log") -> subprocess.Popen[bytes]:
+        """Starts a script as this machine's user would, who has a home of their own and no secret."""
+        env = {"PATH": os.environ["PATH"], "HOME": str(self.folder), "PYTHONPATH": str(ROOT / "clients/python/src")}
+        env |= {"RINGRIFT_P2P_DISK_CRITICAL_THRESHOLD": "100", "PYTHONDONTWRITEBYTECODE": "1"}
+        command = ["nsenter", f"--net=/run/netns/{self.name}", "sh", "-ec", script]
+        with (self.folder / log).open("wb") as file:
+            streams = {"stdin": subprocess.DEVNULL, "stdout": file, "stderr": file}
+            return subprocess.Popen(command, env=env, cwd=self.folder, start_new_session=True, **streams)
+
+    def run(self, script: str, status: int = 0) -> str:
+        """Runs such a script to its end, and returns all that it printed."""
+        ended = self.begin(script, "output").wait(timeout=120)
+        output = (self.folder / "output").read_text()
+        assert ended == status, f"{script}\nended with {ended}:\n{output}"
+        return output
 
     def start_agent(self, *flags: str) -> None:
         own = ["--node-id", self.name, "--label", f"machine={self.name}", "--data-dir", str(self.folder / "data")]
@@ -92,7 +115,7 @@ def network(count: int) -> Iterator[list[Machine]]:
         try:
             yield machines
         except BaseException:
-            shell(f"tail -n 12 {folder}/m[0-4]/log")
+            shell(f"tail -n 12 {folder}/m[0-5]/log {folder}/m[0-5]/output || true")
             raise
         finally:
             for machine in machines:
