@@ -20,12 +20,12 @@ const FILE_NAME: &str = "clusters.json";
 pub(crate) struct Clusters {
     /// The one that commands use; `None` for [`LOCAL`].
     pub(crate) current: Option<String>,
-    pub(crate) clusters: BTreeMap<String, Cluster>,
+    pub(crate) clusters: BTreeMap<String, StoredCluster>,
 }
 
 /// All that is needed to use one cluster.
 #[derive(Serialize, Deserialize)]
-pub(crate) struct Cluster {
+pub(crate) struct StoredCluster {
     pub(crate) agents: Vec<String>,
     /// It includes the key of the cluster's own authority.
     pub(crate) token: String,
@@ -36,7 +36,7 @@ pub(crate) struct Cluster {
     pub(crate) proxy: Option<String>,
 }
 
-impl Cluster {
+impl StoredCluster {
     pub(crate) fn has(&self, address: &str) -> bool {
         self.agents.contains(&normalized(address))
     }
@@ -111,7 +111,7 @@ impl Clusters {
         Ok(())
     }
 
-    pub(crate) fn named(&self, name: &str) -> Result<&Cluster, Failure> {
+    pub(crate) fn named(&self, name: &str) -> Result<&StoredCluster, Failure> {
         self.clusters.get(name).ok_or_else(|| {
             let names = self.clusters.keys().map(String::as_str).chain([LOCAL]);
             let names = Vec::from_iter(names).join(", ");

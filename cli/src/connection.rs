@@ -13,7 +13,7 @@ use ringrift_trust::secret::{PEERS_FILE, TOKEN_FILE, default_directory};
 use ringrift_trust::{Secrets, Trust};
 use tokio::net::TcpStream;
 
-use crate::clusters::{self, Cluster, Clusters, LOCAL};
+use crate::clusters::{self, Clusters, LOCAL, StoredCluster};
 use crate::output::Failure;
 
 /// Longer than a leader election, so that one command outlives one.
@@ -117,7 +117,7 @@ impl Connection {
         Ok(())
     }
 
-    fn choose<'a>(&self, stored: &'a Clusters) -> Result<Option<&'a Cluster>, Failure> {
+    fn choose<'a>(&self, stored: &'a Clusters) -> Result<Option<&'a StoredCluster>, Failure> {
         if let Some(name) = &self.cluster {
             return if name == LOCAL { Ok(None) } else { stored.named(name).map(Some) };
         }
@@ -132,7 +132,7 @@ impl Connection {
         Ok(all.find(|cluster| self.agents.iter().all(|address| cluster.has(address))))
     }
 
-    fn adopt(&mut self, cluster: &Cluster) -> Result<(), Failure> {
+    fn adopt(&mut self, cluster: &StoredCluster) -> Result<(), Failure> {
         if self.agents.is_empty() {
             self.agents.clone_from(&cluster.agents);
         }

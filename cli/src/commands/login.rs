@@ -10,7 +10,7 @@ use ringrift_wire::status::ClusterMembers;
 use serde::Serialize;
 use serde::de::IgnoredAny;
 
-use crate::clusters::{Cluster, Clusters, LOCAL, normalized};
+use crate::clusters::{Clusters, LOCAL, StoredCluster, normalized};
 use crate::connection::{CALL_TIMEOUT, Connection, DEFAULT_AGENT};
 use crate::output::{self, Failure};
 
@@ -20,7 +20,7 @@ pub(crate) enum Logins {
     /// Store a cluster's addresses and a token, and make it the current cluster.
     ///
     /// The token comes from --token or --token-file, or else from standard input. --ca-file and --proxy are stored too.
-    Login(Login),
+    Login(LoginFlags),
     /// Forget a stored cluster and its token.
     Logout {
         /// Its name [default: the current cluster].
@@ -34,7 +34,7 @@ pub(crate) enum Logins {
 }
 
 #[derive(Debug, clap::Args)]
-pub(crate) struct Login {
+pub(crate) struct LoginFlags {
     /// Addresses of agents as HOST:PORT, or the https:// URL of a reverse proxy.
     #[arg(required = true, value_name = "ADDRESS", value_delimiter = ',')]
     addresses: Vec<String>,
@@ -85,7 +85,7 @@ pub(crate) async fn run(
 
 async fn login(
     connection: &Connection,
-    Login { addresses, name }: Login,
+    LoginFlags { addresses, name }: LoginFlags,
     json: bool,
 ) -> Result<ExitCode, Failure> {
     let directory = connection.required_config_directory()?;
@@ -102,7 +102,7 @@ async fn login(
     check_token(&client).await?;
     add_other_voters(&client, &mut agents).await?;
     let cluster =
-        Cluster { agents, token, ca: network.authorities, proxy: connection.proxy.clone() };
+        StoredCluster { agents, token, ca: network.authorities, proxy: connection.proxy.clone() };
     let listed = Clusters::change(&directory, |stored| {
         let name = name.unwrap_or_else(|| free_name(stored, &cluster, &hosts[0]));
         let listed = Listed { name: name.clone(), agents: cluster.agents.clone(), current: true };
@@ -175,7 +175,7 @@ async fn add_other_voters(client: &Client, agents: &mut Vec<String>) -> Result<(
 }
 
 /// A new login at a known address replaces the old one. Another cluster on the same host gets a number.
-fn free_name(stored: &Clusters, new: &Cluster, host: &str) -> String {
+fn free_name(stored: &Clusters, new: &StoredCluster, host: &str) -> String {
     let same = stored.clusters.iter().find(|(_, known)| known.has(&new.agents[0]));
     if let Some((name, _)) = same {
         return name.clone();

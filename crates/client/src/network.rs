@@ -1,4 +1,4 @@
-//! What may lie between a client and the agents: an HTTP proxy on its side, and a gateway such as nginx on theirs.
+//! The servers between a client and the agents: an HTTP proxy on its side, and a gateway such as nginx on theirs.
 
 use std::str::FromStr;
 

@@ -1,4 +1,4 @@
-//! What a machine with only a shell and curl needs for joining: a script, and the programs that it fetches.
+//! The script by which a machine with only a shell and curl joins, and the programs that it fetches.
 
 use std::fs::File;
 use std::io;
