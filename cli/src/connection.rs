@@ -65,7 +65,7 @@ pub(crate) struct Connection {
     pub(crate) proxy: Option<String>,
     /// How long a command that waits for a run or for events goes on without a reply, such as `30m`, or `never` to give up
     /// [default: never on a terminal, else after a minute or more].
-    #[arg(long, env = "RINGRIFT_RECONNECT_TIMEOUT", value_name = "TIME", value_parser = crate::patience::parse_timeout, global = true)]
+    #[arg(long, env = "RINGRIFT_RECONNECT_TIMEOUT", value_name = "TIME", value_parser = crate::output::outage::parse_timeout, global = true)]
     pub(crate) reconnect_timeout: Option<Duration>,
     /// The authority of the stored cluster.
     #[arg(skip)]

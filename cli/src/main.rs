@@ -68,7 +68,7 @@ async fn run(
         return commands::login::run(&args.connection, logins, args.json).await;
     }
     if let Some(timeout) = args.connection.reconnect_timeout {
-        patience::set_timeout(timeout);
+        output::outage::set_timeout(timeout);
     }
     args.connection.complete(command.needs_agent())?;
     if command.needs_agent() {

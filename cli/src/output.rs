@@ -4,6 +4,7 @@ pub(crate) mod crosstable;
 pub(crate) mod download;
 pub(crate) mod follow;
 pub(crate) mod log;
+pub(crate) mod outage;
 pub(crate) mod tensorboard;
 mod warnings;
 pub(crate) mod watch;

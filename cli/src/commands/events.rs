@@ -6,8 +6,8 @@ use std::time::Duration;
 use ringrift_client::Client;
 use ringrift_wire::event::{Event, Events};
 
+use crate::output::outage::Outage;
 use crate::output::{self, Failure};
-use crate::patience::Outage;
 
 /// Events of one page.
 const PAGE: usize = 500;

@@ -6,8 +6,8 @@ use ringrift_client::Client;
 use ringrift_wire::run::RunStatus;
 use serde::de::DeserializeOwned;
 
+use crate::output::outage::Outage;
 use crate::output::{self, Failure};
-use crate::patience::Outage;
 
 /// Pause between two looks.
 const POLL: Duration = Duration::from_millis(400);

@@ -19,8 +19,8 @@ use ringrift_wire::work::PendingReason;
 
 use super::log::{self, Followed, FreshOutput};
 use super::warnings::EngineWarnings;
+use crate::output::outage::Outage;
 use crate::output::{self, Failure, crosstable};
-use crate::patience::Outage;
 
 /// Pause between two looks at the run.
 const POLL: Duration = Duration::from_millis(250);
