@@ -55,7 +55,7 @@ pub(crate) struct Connection {
     #[arg(long, env = "RINGRIFT_CLUSTER_AUTH_TOKEN", hide_env_values = true, global = true)]
     pub(crate) token: Option<String>,
     /// File with the cluster's secret or a token [default: the stored token, else the file that an agent of this user made].
-    #[arg(long, env = "RINGRIFT_CLUSTER_AUTH_TOKEN_FILE", conflicts_with = "token", global = true)]
+    #[arg(long, env = "RINGRIFT_CLUSTER_AUTH_TOKEN_FILE", global = true)]
     pub(crate) token_file: Option<PathBuf>,
     /// PEM file with the authority of a reverse proxy at an https:// address [default: the public authorities].
     #[arg(long, env = "RINGRIFT_CA_FILE", value_name = "PATH", global = true)]
@@ -83,26 +83,30 @@ pub(crate) struct Connection {
 }
 
 impl Connection {
-    /// With the flag `--cluster`, variables that were set for another cluster must not lead there.
+    /// Variables may have been set for another cluster than the one that the command line names.
     pub(crate) fn prefer_flags(&mut self, given: &ArgMatches) {
-        let is_variable = |id| given.value_source(id) == Some(ValueSource::EnvVariable);
-        if self.cluster.is_none() || is_variable("cluster") {
-            return;
-        }
-        if is_variable("agents") {
+        let is_flag = |id| given.value_source(id) == Some(ValueSource::CommandLine);
+        if is_flag("cluster") && !is_flag("agents") {
             self.agents.clear();
         }
-        self.token.take_if(|_| is_variable("token"));
-        self.token_file.take_if(|_| is_variable("token_file"));
+        let is_login = given.subcommand_name() == Some("login");
+        if is_login || is_flag("cluster") || is_flag("token") || is_flag("token_file") {
+            self.token.take_if(|_| !is_flag("token"));
+            self.token_file.take_if(|_| !is_flag("token_file"));
+        }
     }
 
     /// Fills in what the flags leave open: from a stored cluster, or else for the agent on this machine.
     pub(crate) fn complete(&mut self, needs_agent: bool) -> Result<(), Failure> {
         let has_token = self.token.is_some() || self.token_file.is_some();
-        let is_complete = has_token && !self.agents.is_empty() && self.cluster.is_none();
+        let is_complete = match self.cluster.as_deref() {
+            Some(name) => name == LOCAL,
+            None => has_token && !self.agents.is_empty(),
+        };
         if needs_agent && !is_complete {
             // A pipe can be read only once.
             self.token = self.given_token()?;
+            self.token_file = None;
             let stored = match self.config_directory() {
                 Some(directory) => Clusters::read(&directory)?,
                 None => Clusters::default(),
@@ -119,7 +123,13 @@ impl Connection {
 
     fn choose<'a>(&self, stored: &'a Clusters) -> Result<Option<&'a StoredCluster>, Failure> {
         if let Some(name) = &self.cluster {
-            return if name == LOCAL { Ok(None) } else { stored.named(name).map(Some) };
+            let cluster = stored.named(name)?;
+            if self.token.as_deref().is_some_and(|token| !is_same_cluster(token, &cluster.token)) {
+                return Err(Failure::usage(format!(
+                    "the given token is not one of the cluster {name}; leave it out to use the stored one, or log in again"
+                )));
+            }
+            return Ok(Some(cluster));
         }
         let current = stored.current.as_deref().map(|name| stored.named(name)).transpose()?;
         if self.agents.is_empty() {
@@ -173,7 +183,11 @@ impl Connection {
     pub(crate) fn given_token(&self) -> Result<Option<String>, Failure> {
         match (&self.token, &self.token_file) {
             (None, Some(path)) => read(path).map(Some).map_err(|error| unreadable(path, &error)),
-            (token, _) => Ok(token.clone()),
+            (token, None) => Ok(token.clone()),
+            (Some(_), Some(_)) => Err(Failure::usage(
+                "--token cannot be used with --token-file, and neither can their variables"
+                    .to_owned(),
+            )),
         }
     }
 

@@ -19,7 +19,8 @@ use crate::output::{self, Failure};
 pub(crate) enum Logins {
     /// Store a cluster's addresses and a token, and make it the current cluster.
     ///
-    /// The token comes from --token or --token-file, or else from standard input. --ca-file and --proxy are stored too.
+    /// The token comes from --token or --token-file, or else from standard input, and never from a variable.
+    /// --ca-file and --proxy are stored too.
     Login(LoginFlags),
     /// Forget a stored cluster and its token.
     Logout {

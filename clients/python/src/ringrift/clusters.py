@@ -72,7 +72,10 @@ def choose(name: str | None, addresses: list[str] | None, secrets: list[str]) ->
         return None
     current_name, clusters = read()
     if name is not None:
-        return named(name, clusters)
+        cluster = named(name, clusters)
+        if secrets and not is_same_cluster(secrets, cluster.secrets):
+            raise invalid("token", f"must be one of the cluster {name}; leave it out to use the stored one")
+        return cluster
     current = [] if current_name is None else [named(current_name, clusters)]
     if addresses is not None:
         return next((cluster for cluster in [*current, *clusters.values()] if all(map(cluster.has, addresses))), None)

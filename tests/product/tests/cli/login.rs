@@ -86,7 +86,7 @@ async fn flags_and_variables_win_over_the_current_cluster() {
     let as_url = format!("http://{first}");
     let agents = "RINGRIFT_AGENTS";
     let token = "RINGRIFT_CLUSTER_AUTH_TOKEN";
-    let cases: [(Option<&str>, Variables<'_>, Option<&str>); 10] = [
+    let cases: [(Option<&str>, Variables<'_>, Option<&str>); 11] = [
         (None, &[], Some("2")),
         (Some("one"), &[], Some("1")),
         (Some("three"), &[], None),
@@ -95,6 +95,7 @@ async fn flags_and_variables_win_over_the_current_cluster() {
         (None, &[(agents, &as_url), (token, SECRET)], Some("1")),
         (None, &[(token, SECRET)], Some("2")),
         (Some("two"), &[(agents, &first), (token, "of another cluster")], Some("2")),
+        (None, &[("RINGRIFT_CLUSTER", "one"), (token, "of-another-cluster")], None),
         // The stored token would be valid there, and must not be sent.
         (None, &[(agents, &as_url)], None),
         (None, &[(agents, &as_url), ("RINGRIFT_CLUSTER", "one")], None),
