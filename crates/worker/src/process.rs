@@ -236,6 +236,8 @@ pub fn inherited_environment() -> BTreeMap<String, String> {
         path.push_str(folder);
     }
     environment.insert("PYTHONUNBUFFERED".to_owned(), "1".to_owned());
+    // A `ringrift login` in the same HOME must not lead tasks to another cluster.
+    environment.insert("RINGRIFT_CLUSTER".to_owned(), "local".to_owned());
     environment
 }
 

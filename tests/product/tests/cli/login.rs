@@ -143,6 +143,15 @@ async fn a_bad_login_or_a_damaged_file_loses_nothing() {
     }
     assert_eq!(fs::read_to_string(laptop.file()).unwrap(), stored);
 
+    for variable in ["RINGRIFT_CLUSTER_AUTH_TOKEN", "RINGRIFT_CLUSTER_AUTH_TOKEN_FILE"] {
+        let of_another = [(variable, "of-another-cluster")];
+        let without_token = laptop.ringrift(&format!("login {agent}"), &of_another).await;
+        assert!(String::from_utf8_lossy(&without_token.stderr).contains("on standard input"));
+        assert!(laptop.ringrift(&login, &of_another).await.status.success());
+    }
+    let task = ringrift(&agent, &["submit", "--wait", "printenv", "RINGRIFT_CLUSTER"]).await;
+    assert_eq!(text(&task).lines().next(), Some("local"), "tasks follow no login: {task:?}");
+
     let damaged = format!(r#"{{"clusters": "{token}"}}"#);
     fs::write(laptop.file(), &damaged).unwrap();
     for line in ["ls", "clusters", &login] {
