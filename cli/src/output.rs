@@ -85,9 +85,6 @@ impl From<ClientError> for Failure {
                 let hint = if lacks_secret { NAME_THE_SECRET } else { "" };
                 Self { message: format!("{problem}.{hint}"), exit: EXIT_FAILED }
             }
-            ClientError::Foreign { .. } if error.is_agent_away() => {
-                Self { message: error.to_string(), exit: EXIT_UNREACHABLE }
-            }
             ClientError::Foreign { .. } => Self { message: error.to_string(), exit: EXIT_FAILED },
         }
     }

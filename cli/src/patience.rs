@@ -14,7 +14,7 @@ pub(crate) fn may_pass(error: &ClientError) -> bool {
             Retry::IfHarmless => true,
             Retry::Never => false,
         },
-        ClientError::Foreign { .. } => error.is_agent_away(),
+        ClientError::Foreign { .. } => false,
     }
 }
 

@@ -37,29 +37,18 @@ pub enum ClientError {
     },
 }
 
-/// The statuses with which a gateway says that its agent does not reply.
-const AGENT_AWAY: std::ops::RangeInclusive<u16> = 502..=504;
-
 fn foreign_reply(address: &str, status: u16, cause: &str) -> String {
-    let reason = match status {
-        413 => "limits the size of requests; for nginx, set client_max_body_size 0",
-        _ if AGENT_AWAY.contains(&status) => "gets no reply from an agent",
-        _ => {
-            return format!(
-                "the agent at {address} replied {status} with a body that is not from RingRift: {cause}"
-            );
-        }
-    };
-    format!("{address} replied {status}: a proxy there {reason}")
+    if status == 413 {
+        return format!(
+            "{address} replied 413: a proxy there limits the size of requests; for nginx, set client_max_body_size 0"
+        );
+    }
+    format!(
+        "the agent at {address} replied {status} with a body that is not from RingRift: {cause}"
+    )
 }
 
 impl ClientError {
-    /// Whether a gateway replied that it cannot reach its agent.
-    #[must_use]
-    pub fn is_agent_away(&self) -> bool {
-        matches!(self, Self::Foreign { status, .. } if AGENT_AWAY.contains(status))
-    }
-
     /// The problem, when the agent refused.
     #[must_use]
     pub fn problem(&self) -> Option<&Problem> {

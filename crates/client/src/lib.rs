@@ -46,6 +46,8 @@ const PIECE_TIMEOUT: Duration = Duration::from_secs(60);
 const TRIES_IN_SESSION_MIN: usize = 2;
 /// Sessions that one request is begun in: one that ended while the client was silent, and a fresh one.
 const SESSIONS_OF_REQUEST_MAX: usize = 2;
+/// The statuses with which a gateway says that its agent does not reply.
+const AGENT_AWAY: std::ops::RangeInclusive<u16> = 502..=504;
 /// The pause after a failed try of a [persistent](Client::persisting) client.
 const ROUND_PAUSE: Duration = Duration::from_secs(1);
 
@@ -91,19 +93,23 @@ struct Reply {
 
 impl Reply {
     fn read<R: DeserializeOwned>(self) -> Result<R, ClientError> {
-        let Self { address, status, bytes } = self;
-        let foreign = |error: serde_json::Error| ClientError::Foreign {
-            address,
-            status: status.as_u16(),
-            cause: error.to_string(),
-        };
-        if status.is_success() {
-            return serde_json::from_slice(&bytes).map_err(foreign);
+        if !self.status.is_success() {
+            return Err(self.into_error());
         }
-        match serde_json::from_slice::<Problem>(&bytes) {
-            Ok(problem) => Err(ClientError::Refused(Box::new(problem))),
-            Err(error) => Err(foreign(error)),
+        serde_json::from_slice(&self.bytes).map_err(|error| self.foreign(&error))
+    }
+
+    /// The error for a reply that is no success.
+    fn into_error(self) -> ClientError {
+        match serde_json::from_slice::<Problem>(&self.bytes) {
+            Ok(problem) => ClientError::Refused(Box::new(problem)),
+            Err(error) => self.foreign(&error),
         }
+    }
+
+    fn foreign(&self, error: &serde_json::Error) -> ClientError {
+        let address = self.address.clone();
+        ClientError::Foreign { address, status: self.status.as_u16(), cause: error.to_string() }
     }
 
     /// The code of a refusal.
@@ -385,20 +391,9 @@ impl Client {
     /// As [`ClientError`] says.
     pub async fn get_text(&self, path: &str) -> Result<String, ClientError> {
         let (address, response) = self.send(&Request::get(path)).await?;
-        let status = response.status();
-        let foreign = |cause: String| ClientError::Foreign {
-            address: address.clone(),
-            status: status.as_u16(),
-            cause,
-        };
-        let text = response.text().await.map_err(|error| foreign(error.to_string()))?;
-        if status.is_success() {
-            return Ok(text);
-        }
-        match serde_json::from_str::<Problem>(&text) {
-            Ok(problem) => Err(ClientError::Refused(Box::new(problem))),
-            Err(error) => Err(foreign(error.to_string())),
-        }
+        let status = response.status().as_u16();
+        let text = response.text().await;
+        text.map_err(|error| ClientError::Foreign { address, status, cause: error.to_string() })
     }
 
     /// Sends a GET whose reply may be too large for memory. Each part goes to `sink` when it arrives.
@@ -420,20 +415,6 @@ impl Client {
             status: status.as_u16(),
             cause,
         };
-        if !status.is_success() {
-            if status.is_server_error() {
-                self.addresses
-                    .iter()
-                    .position(|it| *it == address)
-                    .into_iter()
-                    .for_each(|at| self.avoid(at));
-            }
-            let bytes = response.bytes().await.map_err(|error| foreign(root_cause(&error)))?;
-            return Err(match serde_json::from_slice::<Problem>(&bytes) {
-                Ok(problem) => ClientError::Refused(Box::new(problem)),
-                Err(error) => foreign(error.to_string()),
-            });
-        }
         let mut total = 0;
         loop {
             let chunk = tokio::time::timeout(PIECE_TIMEOUT, response.chunk()).await;
@@ -584,7 +565,7 @@ impl Client {
         ClientError::Unanswered { address, cause }
     }
 
-    /// A GET whose reply is read by the caller, asked of one address after another.
+    /// A GET whose successful reply is read by the caller, asked of one address after another.
     fn send<'a>(
         &'a self,
         request: &'a Request<'a>,
@@ -592,8 +573,20 @@ impl Client {
         Box::pin(async move {
             let mut cause = String::new();
             for at in self.turns(self.addresses.len()) {
-                match self.send_to(at, request, None).await {
-                    Ok(sent) => return Ok(sent),
+                let failure = match self.send_to(at, request, None).await {
+                    Ok((address, response)) if response.status().is_success() => {
+                        return Ok((address, response));
+                    }
+                    Ok((address, response)) => self.receive(at, address, response).await,
+                    Err(lost) => Err(lost),
+                };
+                match failure {
+                    Ok(reply) => {
+                        if reply.status.is_server_error() {
+                            self.avoid(at);
+                        }
+                        return Err(reply.into_error());
+                    }
                     Err(lost) => lost.explain(&mut cause),
                 }
             }
@@ -609,14 +602,31 @@ impl Client {
         place: Option<&Place>,
     ) -> Result<Reply, Lost> {
         let (address, response) = self.send_to(at, request, place).await?;
+        self.receive(at, address, response).await
+    }
+
+    /// Reads the whole reply. A gateway's word that its agent is away counts as none.
+    async fn receive(
+        &self,
+        at: usize,
+        address: String,
+        response: reqwest::Response,
+    ) -> Result<Reply, Lost> {
         let status = response.status();
-        match response.bytes().await {
-            Ok(bytes) => Ok(Reply { address, status, bytes }),
-            Err(error) => {
-                self.avoid(at);
-                Err(Lost { sent: true, cause: root_cause(&error) })
+        let may_be_away = AGENT_AWAY.contains(&status.as_u16())
+            && !response.headers().contains_key(ringrift_wire::NODE_HEADER);
+        let cause = match response.bytes().await {
+            Ok(bytes) => {
+                let reply = Reply { address, status, bytes };
+                if !may_be_away || reply.refusal().is_some() {
+                    return Ok(reply);
+                }
+                format!("it replied {}: a proxy there gets no reply from an agent", status.as_u16())
             }
-        }
+            Err(error) => root_cause(&error),
+        };
+        self.avoid(at);
+        Err(Lost { sent: true, cause })
     }
 
     /// Sends one attempt and reads the head of the reply. After a failure, the next request tries another

@@ -12,7 +12,7 @@ use ringrift_spec::limits;
 use ringrift_wire::data::{BlobStatus, Digests};
 use serde::de::DeserializeOwned;
 
-use crate::{Client, ClientError, Reply};
+use crate::{Client, ClientError};
 
 /// A terabyte over a slow line.
 const UPLOAD_TIMEOUT: Duration = Duration::from_secs(24 * 3_600);
@@ -98,18 +98,14 @@ impl Client {
             if let Some(token) = &self.token {
                 request = request.bearer_auth(token.read().unwrap_or_else(PoisonError::into_inner));
             }
-            let exchange = async {
-                let response = request.send().await?;
-                Ok(Reply {
-                    address: address.clone(),
-                    status: response.status(),
-                    bytes: response.bytes().await?,
-                })
+            let outcome = match request.send().await {
+                Ok(response) => self.receive(at, address.clone(), response).await,
+                Err(error) => Err(self.lost(&error).await),
             };
-            match exchange.await {
+            match outcome {
                 // Another agent may have the room that this one lacks.
                 Ok(reply) => return reply.read().inspect_err(|_| self.avoid(at)),
-                Err(error) => self.lost(&error).await.explain(&mut cause),
+                Err(lost) => lost.explain(&mut cause),
             }
         }
         Err(self.unreachable(cause))

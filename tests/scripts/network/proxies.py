@@ -74,6 +74,7 @@ def through_nginx(head, laptop):
     assert "uploaded" in laptop.run(f"{usual} {python()}")
     too_large = f"{usual} head -c 3000000 /dev/urandom >large; ringrift data put large"
     assert "client_max_body_size" in laptop.run(too_large, status=1)
+    laptop.run(f"{usual} ringrift --agent {plain}/away,{plain} data put self.pem")
     assert "no reply from an agent" in laptop.run(f"{usual} ringrift --agent {plain}/away ls", status=3)
     assert "no reply from an agent" in laptop.run(f"{usual} {python(repr(plain + '/away'))}", status=1)
 
