@@ -2,12 +2,15 @@
 
 use std::str::FromStr;
 
-use reqwest::{ClientBuilder, Url};
+use reqwest::{ClientBuilder, NoProxy, Url};
 use ringrift_trust::gateway::Gateways;
 use ringrift_trust::pin::Pin;
 use ringrift_trust::{Trust, TrustError};
 
 use crate::connect;
+
+/// For a proxy, these addresses mean its own machine.
+const LOOPBACK: &str = "localhost, 127.0.0.0/8, ::1";
 
 /// An HTTP proxy. TLS passes through it by `CONNECT`, so it reads no request.
 #[derive(Clone)]
@@ -22,7 +25,8 @@ impl FromStr for Proxy {
         // curl takes such a proxy too.
         let whole = if text.contains("://") { text.to_owned() } else { format!("http://{text}") };
         let url = Url::parse(&whole).ok().filter(|url| url.scheme() == "http").ok_or(rule)?;
-        reqwest::Proxy::all(url).map(Self).map_err(|_invalid| rule)
+        let proxy = reqwest::Proxy::all(url).map_err(|_invalid| rule)?;
+        Ok(Self(proxy.no_proxy(NoProxy::from_string(LOOPBACK))))
     }
 }
 
@@ -43,7 +47,7 @@ pub fn through(proxy: Option<&Proxy>, builder: ClientBuilder) -> ClientBuilder {
 /// How a client reaches its addresses.
 #[derive(Debug, Clone, Default)]
 pub struct Network {
-    /// The proxy for all of them.
+    /// The proxy for all that are not loopback.
     pub proxy: Option<Proxy>,
     /// The authorities of gateways as PEM, in place of the public ones.
     pub authorities: Option<String>,

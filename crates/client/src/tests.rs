@@ -22,6 +22,8 @@ struct Cluster {
     /// Number of further adds that are executed, but whose connection ends before the reply.
     silent_adds: u32,
     claims: u32,
+    /// Number of further requests that are executed, but to which a gateway replies that its agent is away.
+    away: u32,
 }
 
 enum Answer {
@@ -36,6 +38,15 @@ fn problem(status: u16, code: &str) -> Answer {
 }
 
 impl Cluster {
+    fn answer_by_gateway(&mut self, head: &str) -> Answer {
+        let answer = self.answer(head);
+        if self.away == 0 {
+            return answer;
+        }
+        self.away -= 1;
+        Answer::Says(504, "<html>Gateway Time-out</html>".to_owned())
+    }
+
     fn answer(&mut self, head: &str) -> Answer {
         let header = |name: &str| {
             let line = head.lines().find_map(|line| line.strip_prefix(&format!("{name}: ")));
@@ -52,6 +63,7 @@ impl Cluster {
             "/work/add" => {
                 self.add(header(ringrift_wire::SESSION_HEADER), header(ringrift_wire::SEQ_HEADER))
             }
+            "/metrics" => Answer::Says(200, "text".to_owned()),
             "/work/claim" => {
                 self.claims += 1;
                 Answer::Silence
@@ -116,7 +128,7 @@ async fn serve(mut connection: TcpStream, cluster: Arc<Mutex<Cluster>>) {
             continue;
         }
         bytes.clear();
-        let answer = cluster.lock().unwrap().answer(&head);
+        let answer = cluster.lock().unwrap().answer_by_gateway(&head);
         let Answer::Says(status, body) = answer else { return };
         let head = format!("HTTP/1.1 {status} X\r\ncontent-length: {}\r\n\r\n", body.len());
         connection.write_all(format!("{head}{body}").as_bytes()).await.unwrap();
@@ -208,4 +220,26 @@ fn another_secret_explains_more_than_a_port_where_no_agent_listens() {
         Lost { sent: false, cause: next.to_owned() }.explain(&mut cause);
     }
     assert_eq!(cause, OTHER_SECRET);
+}
+
+#[tokio::test]
+async fn a_gateway_without_its_agent_gives_no_reply() {
+    let (cluster, client) = world(Cluster::default(), 2).await;
+    add(&client).await.unwrap();
+    cluster.lock().unwrap().away = 1;
+    assert_eq!(add(&client).await.unwrap(), "2", "it is repeated in its session");
+    cluster.lock().unwrap().away = 1;
+    assert_eq!(client.get_text("/metrics").await.unwrap(), "text");
+    cluster.lock().unwrap().away = 1;
+    let unknown = add(&client.clone().without_sessions()).await;
+    assert!(matches!(unknown, Err(ClientError::Unanswered { .. })), "{unknown:?}");
+    assert_eq!(counts(&cluster), (3, 1));
+}
+
+#[tokio::test]
+async fn loopback_is_reached_without_the_proxy() {
+    let cluster = Arc::new(Mutex::new(Cluster::default()));
+    let network = Network { proxy: Some("127.0.0.1:1".parse().unwrap()), authorities: None };
+    let client = Client::over(&network, &agents(&cluster, 1).await, None, TIMEOUT).unwrap();
+    assert_eq!(add(&client).await.unwrap(), "1");
 }

@@ -21,7 +21,7 @@ from urllib.parse import urlsplit
 
 from . import clusters, secret
 from .clusters import DEFAULT_PORT
-from .network import CA_FILE, CONNECT_SECONDS_MAX, PROXY, Network, OtherSecret, host_and_port
+from .network import CA_FILE, CONNECT_SECONDS_MAX, PROXY, Network, OtherSecret, host_and_port, is_loopback
 from .pickle_context import IS_FOR_CLUSTER, READER
 from .problem import RingRiftError, invalid
 from .wire import Session, Status
@@ -405,7 +405,7 @@ class Agents:
         raise RingRiftError("UNREACHABLE", f"no agent replies at {self} ({lost}){self._remedy()}") from lost
 
     def _remedy(self) -> str:
-        if urlsplit(self._addresses[0]).hostname in ("127.0.0.1", "::1", "localhost"):
+        if is_loopback(urlsplit(self._addresses[0]).hostname or ""):
             return f". Start one with `ringrift-agent`, or give another address with agents= or {AGENTS}"
         if self._network.proxy is None and (os.environ.get("HTTPS_PROXY") or os.environ.get("https_proxy")):
             return f". HTTPS_PROXY does not count here; if the way needs it, give it as proxy= or {PROXY}"

@@ -5,6 +5,7 @@ from __future__ import annotations
 import base64
 import functools
 import http.client
+import ipaddress
 import os
 import socket
 import ssl
@@ -79,7 +80,7 @@ class Network(NamedTuple):
 
     def _open(self, parts: SplitResult, timeout: float | None) -> socket.socket:
         target = host_and_port(parts)
-        if self.proxy is None:
+        if self.proxy is None or is_loopback(target[0]):
             stream = socket.create_connection(target, CONNECT_SECONDS_MAX)
         else:
             stream = tunnel(parse_proxy(self.proxy), target)
@@ -108,6 +109,13 @@ def find(proxy: str | None, ca_file: str | os.PathLike[str] | None) -> Network:
 
 def host_and_port(parts: SplitResult) -> tuple[str, int]:
     return parts.hostname or "", parts.port or (443 if parts.scheme == "https" else 80)
+
+
+def is_loopback(host: str) -> bool:
+    try:
+        return ipaddress.ip_address(host).is_loopback
+    except ValueError:
+        return host == "localhost"
 
 
 def parse_proxy(text: str) -> SplitResult:

@@ -396,8 +396,8 @@ pub struct MembershipArgs {
     #[arg(long, env = "RINGRIFT_BEHIND_NAT", value_parser = BoolishValueParser::new())]
     pub behind_nat: bool,
 
-    /// HTTP proxy through which this agent reaches the cluster, as `http://HOST:PORT` or
-    /// `http://USER:PASSWORD@HOST:PORT`. It implies --behind-nat
+    /// HTTP proxy through which this agent reaches the cluster of --join, as `http://HOST:PORT` or
+    /// `http://USER:PASSWORD@HOST:PORT`. It implies --behind-nat, and has no effect without --join
     #[arg(long, env = "RINGRIFT_PROXY", value_name = "URL", hide_env_values = true)]
     pub proxy: Option<String>,
 

@@ -187,6 +187,7 @@ impl Config {
         let membership = modes::profile(&args)?;
         let modes = modes::settings(&args)?;
         let listen = listen_address(&args.listen, args.raft_port)?;
+        let proxy = proxy(&args)?;
         let advertise = Advertised::of(&args, listen)?;
         let join_token = join_token(&args)?;
         let given = resources::given(&args.resources)?;
@@ -224,7 +225,7 @@ impl Config {
             entry,
             client,
             detects_nat,
-            proxy: args.membership.proxy.as_deref().map(proxy).transpose()?,
+            proxy,
             slots: resources::slots(args.slots, given)?,
             has_slot_per_gpu: args.slots.is_none() && given.gpu_devices.is_none(),
             restarts_within: restarts_within_lease(args.restarts_within)?,
@@ -359,8 +360,9 @@ fn join_token(args: &Args) -> Result<Option<String>, ConfigError> {
     }
 }
 
-fn proxy(text: &str) -> Result<Proxy, ConfigError> {
-    text.parse().map_err(|rule| setting("--proxy", rule))
+fn proxy(args: &Args) -> Result<Option<Proxy>, ConfigError> {
+    let text = args.membership.proxy.as_deref().filter(|_| !args.join.is_empty());
+    text.map(str::parse).transpose().map_err(|rule| setting("--proxy", rule))
 }
 
 fn restarts_within_lease(seconds: u32) -> Result<Duration, ConfigError> {

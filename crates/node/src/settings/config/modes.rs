@@ -80,7 +80,8 @@ fn mode(args: &Args) -> Result<Mode, ConfigError> {
     if args.membership.behind_nat {
         return behind_nat("--behind-nat", args);
     }
-    if args.membership.proxy.is_some() {
+    // The variable may be meant for the clients on this machine.
+    if args.membership.proxy.is_some() && !args.join.is_empty() {
         return behind_nat("--proxy", args);
     }
     Ok(membership_wish(args).unwrap_or_default().into())

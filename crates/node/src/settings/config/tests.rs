@@ -40,6 +40,14 @@ fn no_flags_mean_an_own_cluster_on_loopback() {
 }
 
 #[test]
+fn a_proxy_counts_only_for_joining() {
+    let founder = config("--proxy http://proxy:3128").unwrap();
+    assert!(!founder.client && founder.proxy.is_none());
+    let joiner = config("--proxy http://proxy:3128 --join a:1").unwrap();
+    assert!(joiner.client && joiner.proxy.is_some());
+}
+
+#[test]
 fn what_the_node_has_is_measured_unless_given() {
     let given = |line: &str| config(line).unwrap().given;
     assert_eq!(given(""), Given::default());
@@ -126,7 +134,6 @@ fn contradictions_name_the_setting() {
         ("--join ftp://a:1", "--join"),
         ("--listen gpu-7:8770", "--listen"),
         ("--listen 127.0.0.1:4321", "--raft-port"),
-        ("--proxy http://proxy:3128", "--proxy"),
         ("--proxy socks5://proxy:1080 --join a:1", "--proxy"),
         ("--advertise a/b", "--advertise"),
         ("--token a --token-file b", "--token-file"),
