@@ -130,20 +130,24 @@ def parse_proxy(text: str) -> SplitResult:
 
 
 def tunnel(proxy: SplitResult, target: tuple[str, int]) -> socket.socket:
-    """A connection by `CONNECT`."""
-    headers = {}
+    """A connection by `CONNECT`. That of `http.client` omits the brackets of IPv6 addresses."""
+    host, port = target
+    authority = f"[{host}]:{port}" if ":" in host else f"{host.encode('idna').decode()}:{port}"
+    lines = [f"CONNECT {authority} HTTP/1.1", f"Host: {authority}"]
     if proxy.username is not None:
         login = f"{unquote(proxy.username)}:{unquote(proxy.password or '')}"
-        headers["Proxy-Authorization"] = f"Basic {base64.b64encode(login.encode()).decode()}"
-    connection = http.client.HTTPConnection(*host_and_port(proxy), timeout=CONNECT_SECONDS_MAX)
-    connection.set_tunnel(*target, headers)
+        lines.append(f"Proxy-Authorization: Basic {base64.b64encode(login.encode()).decode()}")
+    proxy_host, proxy_port = host_and_port(proxy)
     try:
-        connection.connect()
+        with socket.create_connection((proxy_host, proxy_port), CONNECT_SECONDS_MAX) as stream:
+            stream.sendall("\r\n".join([*lines, "", ""]).encode())
+            with http.client.HTTPResponse(stream, method="CONNECT") as reply:
+                reply.begin()
+            if not 200 <= reply.status < 300:
+                raise http.client.HTTPException(f"it replied {reply.status} {reply.reason}")
+            return stream.dup()
     except (OSError, http.client.HTTPException) as error:
-        connection.close()
-        raise OSError(f"the proxy at {connection.host}:{connection.port} gives no tunnel: {error}") from error
-    stream: socket.socket = connection.sock
-    return stream
+        raise OSError(f"the proxy at {proxy_host}:{proxy_port} gives no tunnel: {error}") from error
 
 
 @functools.lru_cache(maxsize=16)
