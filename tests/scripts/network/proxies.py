@@ -12,8 +12,8 @@ from machines import SECRET, blocks, firewall, network, shell, wait_for
 MANUAL = "docs/operations/networks.md"
 SITE = "https://lab.example.org/ringrift"
 PROXY = "http://anna:s3cret@10.1.2.2:3128"
-IN_PYTHON = """import pathlib, ringrift
-client = ringrift.Client({arguments})
+IN_PYTHON = """import pathlib, pickle, ringrift
+client = pickle.loads(pickle.dumps(ringrift.Client({arguments})))
 client.status()
 pathlib.Path("code").mkdir(exist_ok=True)
 pathlib.Path("code/word").write_text("uploaded")
@@ -68,6 +68,7 @@ def through_nginx(head, laptop):
     laptop.run("ringrift submit --wait --run-id hello -- echo hello")
     assert "hello" in laptop.run("ringrift logs hello/0")
     assert "uploaded" in laptop.run(python())
+    assert "uploaded" in laptop.run(f"ringrift ls --ca-file site.pem; {python('ca_file=' + repr('site.pem'))}")
 
     plain = "https://lab.example.org:8443"
     usual = f"export RINGRIFT_CA_FILE=self.pem RINGRIFT_AGENTS={plain} RINGRIFT_CLUSTER_AUTH_TOKEN_FILE=anna.token;"
@@ -139,7 +140,7 @@ with network(4) as (head, laptop, proxy, box):
     wait_for("the head is healthy", lambda: head.get("/health"))
     start_nginx(head)
     (laptop.folder / "anna.token").write_text(head.ringrift("token", "create", "anna", "--role", "submit"))
-    shell(f"cp {head.folder}/ca.pem {head.folder}/self.pem {laptop.folder}")
+    shell(f"cp {head.folder}/ca.pem {head.folder}/self.pem {head.folder}/site.pem {laptop.folder}")
     through_nginx(head, laptop)
     in_browser(head)
     through_proxy(head, laptop, proxy, box)

@@ -13,6 +13,7 @@ import json
 import os
 import socket
 import ssl
+import tempfile
 import time
 import weakref
 from multiprocessing.reduction import ForkingPickler
@@ -236,7 +237,7 @@ class Agents:
     def _state_without_credentials(self) -> Dict[str, Any]:
         state = self._state()
         # The proxy belongs to this machine, and may have a password.
-        state["_network"] = self._network._replace(proxy=None, ca_file=None, cluster=None)
+        state["_network"] = self._network._replace(proxy=None)
         if state["_secrets"]:
             state["_marks"] = tuple(map(secret.mark_of, state["_secrets"]))
             state["_secrets"] = []
@@ -322,7 +323,8 @@ class Agents:
             self.is_known_upgraded = reply.status < 300
         return self.is_known_upgraded
 
-    def environment(self) -> Dict[str, str]:
+    @contextlib.contextmanager
+    def environment(self) -> Iterator[Dict[str, str]]:
         """The environment in which the `ringrift` command uses these agents."""
         self._need_credentials()
         own = {
@@ -330,11 +332,18 @@ class Agents:
             secret.TOKEN: "\n".join(self._secrets),
             secret.TOKEN_FILE: None,
             PROXY: self._network.proxy,
-            CA_FILE: self._network.ca_file,
-            clusters.CLUSTER: self._network.cluster,
+            CA_FILE: None,
+            clusters.CLUSTER: None,
         }
         inherited = {name: value for name, value in os.environ.items() if name not in own}
-        return {**inherited, **{name: value for name, value in own.items() if value}}
+        variables = {**inherited, **{name: value for name, value in own.items() if value}}
+        if self._network.authorities is None:
+            yield variables
+            return
+        with tempfile.NamedTemporaryFile("w", encoding="utf-8", suffix=".pem") as file:
+            file.write(self._network.authorities)
+            file.flush()
+            yield {**variables, CA_FILE: file.name}
 
     def _as_given(self, url: str) -> str:
         """The command would take an https:// address for a gateway."""

@@ -132,8 +132,10 @@ def run_cli(agents: Agents, *arguments: str, **variables: str) -> str:
     if program is None:
         text = "transferring a directory needs the `ringrift` command; install the package with the programs"
         raise RingRiftError("TRANSFER_FAILED", f"{text}, or put the command on PATH")
-    env = {**agents.environment(), **variables}
-    ended = subprocess.run([program, *arguments], env=env, stdin=subprocess.DEVNULL, capture_output=True, check=False)
+    command = [program, *arguments]
+    with agents.environment() as environment:
+        env = {**environment, **variables}
+        ended = subprocess.run(command, env=env, stdin=subprocess.DEVNULL, capture_output=True, check=False)
     if ended.returncode != 0:
         raise RingRiftError("TRANSFER_FAILED", ended.stderr.decode(errors="replace").strip())
     for note in ended.stderr.decode(errors="replace").splitlines():

@@ -29,7 +29,7 @@ def find(
             agents = [DEFAULT_AGENT, *secret.known_agents()]
         return Agents(agents, secrets or secret.of_this_machine(), timeout, token_file, way)
     addresses = stored.agents if addresses is None else addresses
-    way = way._replace(proxy=way.proxy or stored.proxy, authorities=way.authorities or stored.ca, cluster=stored.name)
+    way = way._replace(proxy=way.proxy or stored.proxy, authorities=way.authorities or stored.ca)
     return Agents(addresses, secrets or stored.secrets_for(addresses), timeout, token_file, way)
 
 

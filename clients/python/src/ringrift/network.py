@@ -22,6 +22,8 @@ AGENT_NAME = "agent.ringrift.internal"
 """The name in the certificate of every agent."""
 CONNECT_SECONDS_MAX = 2.0
 """A machine that vanished does not refuse a connection; it stays silent."""
+PARTIAL_CHAIN = 0x80000
+"""`ssl.VERIFY_X509_PARTIAL_CHAIN`, which Python 3.9 lacks. It lets a site's certificate be its own authority."""
 NO_AGENT = (
     "a web server or proxy with a certificate of its own answers there. It can be used by an https:// address and "
     "an API token, never with the cluster's secret"
@@ -36,13 +38,10 @@ class Network(NamedTuple):
     """How a client reaches its addresses."""
 
     proxy: str | None = None
-    ca_file: str | None = None
     authorities: str | None = None
     """Those of gateways as PEM, in place of the public ones."""
     gateways: tuple[str, ...] = ()
     """The addresses that were given as `https://` URLs. Only there may an API token go to a server that is no agent."""
-    cluster: str | None = None
-    """The stored cluster from which the rest may come."""
 
     def connect(self, url: str, secrets: list[str], timeout: float | None) -> socket.socket:
         """Opens a connection on which the first secret may be sent."""
@@ -104,7 +103,7 @@ def find(proxy: str | None, ca_file: str | os.PathLike[str] | None) -> Network:
         for_gateways(authorities)
     except (OSError, ValueError) as error:
         raise invalid("ca_file", f"must be a file with certificates in PEM, unlike {ca_file}: {error}") from error
-    return Network(proxy, os.path.abspath(ca_file), authorities)
+    return Network(proxy, authorities)
 
 
 def host_and_port(parts: SplitResult) -> tuple[str, int]:
@@ -161,6 +160,7 @@ def for_gateways(authorities: str | None) -> ssl.SSLContext:
         return ssl.create_default_context()
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.load_verify_locations(cadata=authorities.encode("ascii", "ignore").decode())
+    context.verify_flags |= PARTIAL_CHAIN
     return context
 
 
