@@ -3,13 +3,15 @@
 import json
 import math
 import os
+import socket
 import tempfile
+import threading
 import unittest
 from pathlib import Path
 from unittest import mock
 
 import ringrift
-from ringrift import patience
+from ringrift import network, patience, secret
 from ringrift.functions import Calls
 
 from .fake_agent import FakeAgent
@@ -58,3 +60,31 @@ class StoredClusters(unittest.TestCase):
                 self.assertEqual(repr(ringrift.Client()), "Client(https://lab.example.org/ringrift)")
                 self.assertEqual(repr(ringrift.Client(token="other")), "Client(https://127.0.0.1:8770)")
                 self.assertEqual(repr(ringrift.Client(cluster="local")), "Client(http://127.0.0.1:8770)")
+                with self.assertRaisesRegex(ringrift.RingRiftError, "one of the cluster lab"):
+                    ringrift.Client(cluster="lab", token="other")
+
+
+class Ways(unittest.TestCase):
+    def test_loopback_is_reached_without_the_proxy(self):
+        with FakeAgent(lambda _: (200, {"peers": {}})) as agent:
+            client = ringrift.Client(agent.address, token="secret", proxy="127.0.0.1:1")
+            self.assertEqual(client.status(), {"peers": {}})
+
+    def test_a_tunnel_names_an_ipv6_address_in_brackets(self):
+        def echo(listener):
+            with listener.accept()[0] as stream:
+                request = stream.recv(4096)
+                stream.sendall(b"HTTP/1.1 200 Connection established\r\n\r\n")
+                stream.sendall(stream.recv(1) + request)
+
+        with socket.create_server(("127.0.0.1", 0)) as listener:
+            threading.Thread(target=echo, args=[listener]).start()
+            proxy = network.parse_proxy(f"127.0.0.1:{listener.getsockname()[1]}")
+            with network.tunnel(proxy, ("fd00::1", 8770)) as stream:
+                stream.sendall(b">")
+                seen = stream.recv(4096)
+        self.assertEqual(seen, b">CONNECT [fd00::1]:8770 HTTP/1.1\r\nHost: [fd00::1]:8770\r\n\r\n")
+
+    def test_a_python_without_tls_1_3_is_told_so(self):
+        with mock.patch("ssl.HAS_TLSv1_3", False), self.assertRaisesRegex(ringrift.RingRiftError, "from uv"):
+            secret.tls(["secret"])

@@ -15,6 +15,7 @@ class RingRiftError(Exception):
     - `UNANSWERED`: the request may or may not have taken effect.
     - `FOREIGN_REPLY`: the reply is not from RingRift.
     - `UNREADABLE_TOKEN`: the cluster's secret cannot be read.
+    - `UNSUPPORTED`: this Python lacks TLS 1.3.
     - `OUTPUT_CUT`: a task printed more than its log keeps.
     - `TRANSFER_FAILED`: a file or directory could not be stored or fetched.
     - `RUN_ACTIVE`: the run did not end in the given time.

@@ -99,6 +99,9 @@ def is_api_token(secret: str) -> bool:
 
 def tls(secrets: List[str]) -> ssl.SSLContext:
     """Settings that accept agents with one of these secrets, and nobody else."""
+    if not ssl.HAS_TLSv1_3:
+        text = f"agents need TLS 1.3, which this Python's {ssl.OPENSSL_VERSION} lacks"
+        raise RingRiftError("UNSUPPORTED", f"{text}; use a Python from uv, Homebrew or python.org")
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.minimum_version = ssl.TLSVersion.TLSv1_3
     for secret in secrets:
