@@ -12,7 +12,7 @@ from machines import ROOT, blocks, firewall, network, shell, wait_for
 
 HEAD = "203.0.113.1"
 TUTORIAL = "docs/tutorials/rented.md"
-TOOLS = ["sh", "curl", "cat", "chmod", "id", "mkdir", "mv", "rm", "uname"]
+TOOLS = ["sh", "curl", "cat", "chmod", "id", "mkdir", "mv", "rm", "sleep", "uname"]
 BEHIND_NAT = [f"ip daddr {HEAD} tcp dport 8770 accept", "ct state new drop"]
 WAIT_IN_PYTHON = "import ringrift; print(ringrift.Client().run('later').wait(progress=True)['phase'])"
 
@@ -114,10 +114,13 @@ def other_architecture(head, machine, line):
 
 
 def start_up_command(head, agent, machine, laptop, line):
-    """A machine boots while the head is down for an upgrade. Then it boots again after the token has ended."""
+    """A machine boots while the head is off for an upgrade. Then it boots again after the token has ended."""
     stop(agent)
+    shell(f"ip -n {machine.name} route add unreachable {HEAD}")
+    assert machine.run(inside(machine, "fleet", f"sleep() {{ :; }}; {line}"), status=1).count("(7)") == 11
     booted = machine.begin(inside(machine, "fleet", line))
     wait_for("curl finds no head", lambda: "(7)" in machine.log())
+    shell(f"ip -n {machine.name} route delete unreachable {HEAD}")
     upgraded = head.folder / "ringrift-agent"
     shell(f"strip -o {upgraded} {shutil.which('ringrift-agent')}")
     head.begin("exec ./" + blocks(TUTORIAL, "sh head")[0])

@@ -13,8 +13,9 @@ use crate::connection::Connection;
 use crate::output::{self, Failure};
 use crate::url;
 
-/// curl doubles its pause from one second, so a machine that boots waits 17 minutes for its head.
-const RETRIES: &str = " --retry 10 --retry-connrefused";
+/// Seconds between tries, so that a machine that boots waits 17 minutes for its head. Before version 7.71, curl's own
+/// retries do not cover a head that is switched off.
+const PAUSES: &str = "1 2 4 8 16 32 64 128 256 512 0";
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct InvitationFlags {
@@ -122,9 +123,13 @@ fn line(wanted: &NewToken, pinned_key: Option<&str>, address: &str, token: &str)
             quoted(address)
         );
     };
-    let retries = if wanted.reusable { RETRIES } else { "" };
-    let script = quoted(&format!("https://{address}/join"));
-    format!("curl -fsSk{retries} --pinnedpubkey {key} {script} | RINGRIFT_JOIN_TOKEN={token} sh")
+    let url = quoted(&format!("https://{address}/join"));
+    let mut fetch = format!("curl -fsSk --pinnedpubkey {key} {url}");
+    if wanted.reusable {
+        // After the last try, the script is `exit 1`, so that the provider sees a failure.
+        fetch = format!("(for s in {PAUSES}; do {fetch} && exit; sleep $s; done; echo exit 1)");
+    }
+    format!("{fetch} | RINGRIFT_JOIN_TOKEN={token} sh")
 }
 
 fn advice(address: &str, is_for_agent: bool) -> Option<String> {
