@@ -4,6 +4,7 @@ import json
 import signal
 import subprocess
 import threading
+import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.parse import parse_qs, urlsplit
 
@@ -17,11 +18,13 @@ while :; do sleep 0.1; done"""
 
 
 def aws(request, path, query, has_notice):
-    """An instance that requires IMDSv2."""
+    """An instance that requires IMDSv2, and counts requests without a token. Its first token ends at the notice."""
+    token = f"session-{has_notice}"
     if (request.command, path) == ("PUT", "/latest/api/token"):
         seconds = int(request.headers.get("X-aws-ec2-metadata-token-ttl-seconds", 0))
-        return (200, "session") if 1 <= seconds <= 21_600 else (400, "")
-    if request.headers["X-aws-ec2-metadata-token"] != "session":
+        return (200, token) if 1 <= seconds <= 21_600 else (400, "")
+    request.server.without_token += "X-aws-ec2-metadata-token" not in request.headers
+    if request.headers["X-aws-ec2-metadata-token"] != token:
         return 401, ""
     if path == "/latest/meta-data/spot/instance-action" and has_notice:
         return 200, json.dumps({"action": "terminate", "time": "2017-09-18T08:22:00Z"})
@@ -44,6 +47,8 @@ def azure(request, path, query, has_notice):
         return 200, "set_1"
     if path != "/metadata/scheduledevents":
         return 404, ""
+    # The first request starts the service, which takes up to two minutes.
+    time.sleep(max(0, request.server.starts.setdefault("events", time.monotonic() + 5) - time.monotonic()))
     coming = [("Freeze", "set_1"), ("Preempt", "set_10"), *([("Preempt", "set_1")] if has_notice else [])]
     rest = {"ResourceType": "VirtualMachine", "EventStatus": "Scheduled", "NotBefore": "Mon, 11 Apr 2022 22:26:58 GMT"}
     events = [{"EventId": kind + name, "EventType": kind, "Resources": [name], **rest} for kind, name in coming]
@@ -70,6 +75,8 @@ def start_spot(provider, name, spot, *more):
     server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
     server.provider = provider
     server.has_notice = False
+    server.without_token = 0
+    server.starts = {}
     threading.Thread(target=server.serve_forever, daemon=True).start()
     flags = f"--node-id {name} --data-dir {spot / name} --listen 10.1.0.1:8770 --disk-limit 100 --leave-exit-code 7"
     notices = f"--spot-notices {provider.__name__} --spot-endpoint http://127.0.0.1:{server.server_port}"
@@ -104,6 +111,7 @@ def reclaim(provider, head, spot):
         # Google shuts the machine down at the same time.
         agent.send_signal(signal.SIGINT)
     assert agent.wait(30) == 7, (spot / f"{name}.log").read_text()
+    assert "cannot ask" not in (spot / f"{name}.log").read_text() and not server.without_token
     assert f" {name} " not in head.ringrift("nodes")
     head.ringrift("suspend", name)
 
