@@ -150,7 +150,7 @@ async fn an_optimization_is_listed_and_shows_its_parameters() {
         "parameters": [{ "name": "Knight", "start": 250, "min": 0, "max": 900 }],
     });
     agent.post("/optimizations", &json!({ "optimization_id": "tune", "spec": spec })).await.ok();
-    assert!(open(&agent, "/ui/runs", "").await.text.contains("\"/ui/runs/tune\""));
+    assert!(open(&agent, "/ui/runs", "").await.text.contains("\"../ui/runs/tune\""));
     let page = open(&agent, "/ui/runs/tune", "").await.text;
     assert!(page.contains("Knight") && page.matches(">250<").count() == 2, "{page}");
     agent.stop().await;
