@@ -125,7 +125,7 @@ class ForTheCluster(WithoutCredentials):
     def test_the_credentials_of_another_cluster_are_not_used(self):
         os.environ[secret.TOKEN] = self.token
         foreign = pickle.loads(shipped(ringrift.Client(token="of-another-cluster")))
-        for use in (foreign.status, foreign._agents.environment):
+        for use in (foreign.status, foreign._agents.environment().__enter__):
             with self.assertRaisesRegex(ringrift.RingRiftError, REMEDY):
                 use()
 
@@ -157,9 +157,9 @@ class ForTheCluster(WithoutCredentials):
         self.assertNotIn("authorization", agent.seen[0].headers)
 
     def test_a_pickle_of_the_last_release_loads(self):
-        fields = ["_secrets", "_timeout", "_tls", "_addresses", "_first", "is_known_upgraded", "wait_seconds_max"]
+        fields = ["_secrets", "_timeout", "_addresses", "_first", "is_known_upgraded", "wait_seconds_max"]
         state = {name: getattr(self.client._agents, name) for name in [*fields, "looks", "confirmed", "_kept"]}
-        with mock.patch.object(Agents, "__getstate__", return_value=state):
+        with mock.patch.object(Agents, "__getstate__", return_value={**state, "_tls": None}):
             old = pickle.dumps(self.client)
         loaded = Definitions().load(io.BytesIO(old))
         self.assertNotIn(self.token.encode(), shipped(loaded))

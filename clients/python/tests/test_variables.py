@@ -21,7 +21,7 @@ class Variables(unittest.TestCase):
     def test_it_knows_each_variable_of_the_command(self):
         of_command = found("cli/src/**/*.rs", r'env = "(\w+)"')
         self.assertIn("RINGRIFT_AGENTS", of_command)
-        self.assertEqual(of_command - found("clients/python/src/**/*.py", r'"([A-Z_]+)"') - ONLY_OF_COMMAND, set())
+        self.assertEqual(of_command - found("clients/python/src/**/*.py", r'"(\w+)"') - ONLY_OF_COMMAND, set())
 
     def test_the_queue_of_a_run_is_that_of_the_variable_unless_it_is_given(self):
         with mock.patch.dict(os.environ, RINGRIFT_QUEUE="nowhere"):
