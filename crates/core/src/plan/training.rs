@@ -317,6 +317,13 @@ impl Planner<'_> {
                 next - ahead
             )));
         }
+        if matches!(spec.order, Order::Free(_))
+            && let Some(failing) = self.failing_generation()
+        {
+            return Some(Ruling::Wait(format!(
+                "g{next} is played when the self-play of g{failing} works again"
+            )));
+        }
         // The later a generation begins, the newer is its champion.
         if matches!(spec.order, Order::Free(_))
             && next > 1
@@ -329,6 +336,16 @@ impl Planner<'_> {
         }
         let player = reigns.iter().rev().find(|reign| reign.plays_from <= next)?.model;
         Some(Ruling::Go(next, TrainingStep::Open(player)))
+    }
+
+    /// An open generation that holds all training up. Later ones would all be played by the present champion.
+    fn failing_generation(&self) -> Option<u32> {
+        let fails = |run: &Run| {
+            !run.ledger.tasks.failed.is_empty()
+                || run.ledger.tasks_done == 0 && (self.is_failing)(run)
+        };
+        let mut unsettled = self.training.settled + 1..self.training.next_generation();
+        unsettled.find(|number| self.run_of(Stage::Play, *number).is_some_and(fails))
     }
 
     /// Trains and judges one candidate after the other.

@@ -397,6 +397,18 @@ fn in_free_order_a_training_waits_for_games_and_takes_all_that_are_there() {
 }
 
 #[test]
+fn in_free_order_failed_self_play_opens_no_further_generations() {
+    let trigger = Trigger { games_min: 0, time_min: Span(0), time_max: Span(0) };
+    let mut world = Loop::new(spec(Order::Free(trigger), 40), 2);
+    world.broken = "g1.play";
+    assert!(world.rest().next_generation() < 8, "{}", world.why());
+    assert!(world.why().contains("when the self-play of g1 works again"), "{}", world.why());
+    world.broken = "none";
+    world.change(TrainingChange::Resume { generations: None }).unwrap();
+    assert_eq!(world.rest().state, TrainingState::Complete);
+}
+
+#[test]
 fn a_failed_run_is_named_and_tried_again_after_half_an_hour_or_a_resume() {
     let mut world = Loop::new(spec(Order::Lockstep(1), 3), 3);
     world.broken = "g1.train";
