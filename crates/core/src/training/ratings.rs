@@ -35,6 +35,14 @@ enum Rated<'a> {
     Baseline(&'a str),
 }
 
+/// Two players, and their pairs.
+type RatingMatch<'a> = ([Rated<'a>; 2], [u32; 5]);
+
+/// Such a match gives no distance.
+const fn is_sweep(pairs: [u32; 5]) -> bool {
+    matches!(pairs, [_, 0, 0, 0, 0] | [0, 0, 0, 0, _])
+}
+
 impl ChampionRatings {
     fn get(&self, player: Rated<'_>) -> Option<[f64; 2]> {
         match player {
@@ -51,8 +59,9 @@ impl ChampionRatings {
         };
     }
 
-    /// Rates the players that these matches link to rated ones; `None` if there are none.
-    fn extend(&mut self, matches: &[([Rated<'_>; 2], [u32; 5])]) -> Option<()> {
+    /// Rates the players that these matches link to rated ones; `None` if there are none. They inherit the error of those,
+    /// unless they have measured themselves against the anchor.
+    fn extend(&mut self, matches: &[RatingMatch<'_>], anchor: Rated<'_>) -> Option<()> {
         let players =
             Vec::from_iter(BTreeSet::from_iter(matches.iter().flat_map(|(both, _)| *both)));
         let meetings = matches.iter().filter_map(|([one, other], pairs)| {
@@ -69,7 +78,12 @@ impl ChampionRatings {
         let is_linked = |pool: &&Pool| anchors.iter().any(|(at, _)| pool.members().contains(at));
         let fit = pools.iter().find(is_linked)?.fit(&anchors, false).ok()?;
         for it in &fit.ratings {
-            self.add(*players.get(it.player)?, [it.elo, it.error + inherited]);
+            let player = *players.get(it.player)?;
+            let is_anchored = matches.iter().any(|(both, pairs)| {
+                both.contains(&player) && both.contains(&anchor) && !is_sweep(*pairs)
+            });
+            let error = if is_anchored { it.error } else { it.error + inherited };
+            self.add(player, [it.elo, error]);
         }
         self.has_cycle |= fit.transitivity.is_some_and(|check| check.has_cycle());
         self.has_sweep |= !fit.sweeps.is_empty();
@@ -124,7 +138,7 @@ impl Training {
         let fitted = later
             .iter()
             .chain(earlier.iter().rev())
-            .filter_map(|part| ratings.extend(part))
+            .filter_map(|part| ratings.extend(part, anchor))
             .count();
         (fitted > 0).then_some(ratings)
     }
@@ -194,5 +208,29 @@ impl Training {
             }
         }
         due
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_player_without_a_distance_to_the_anchor_inherits_an_error() {
+        let anchor = Rated::Baseline("novice");
+        let level = [5, 10, 20, 10, 5];
+        let mut ratings = ChampionRatings::default();
+        ratings.add(anchor, [0.0; 2]);
+        ratings.add(Rated::Model(1), [0.0, 500.0]);
+        let matches = [
+            ([Rated::Model(2), Rated::Model(1)], level),
+            ([Rated::Model(2), anchor], level),
+            ([Rated::Model(3), Rated::Model(1)], level),
+            ([Rated::Model(4), Rated::Model(1)], level),
+            ([Rated::Model(4), anchor], [0, 0, 0, 0, 50]),
+        ];
+        ratings.extend(&matches, anchor).unwrap();
+        let errors = [2, 3, 4].map(|model| ratings.by_model[&model][1]);
+        assert!(errors[0] < 50.0 && errors[1] > 500.0 && errors[2] > 500.0, "{errors:?}");
     }
 }
