@@ -5,6 +5,7 @@
 //! champion from that log entry on. [`crate::plan::training`] decides these steps.
 
 mod divergence;
+mod games;
 mod league;
 mod metrics;
 mod ratings;
@@ -88,6 +89,13 @@ pub struct Training {
     /// Whether it began in a format whose default is [`OnDivergence::Pause`].
     #[serde(default, skip_serializing_if = "core::ops::Not::not")]
     pub pauses_by_default: bool,
+    /// The positions that were played before those of generation 0. They count for the size of the window.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub positions_before: u64,
+}
+
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
 }
 
 /// Whether a Training goes on.
@@ -176,6 +184,9 @@ pub struct Played {
     /// The games and the positions of each shard; empty if they are not known.
     #[serde(default, skip_serializing_if = "<[_]>::is_empty")]
     pub sizes: Arc<[[u32; 2]]>,
+    /// In generation 0: the number of its first shards that have left the window.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub departed: u32,
 }
 
 impl Played {
@@ -201,6 +212,12 @@ pub struct Lesson {
     pub manifest: BlobId,
     /// When it was submitted.
     pub begun: Moment,
+    /// The first shards of generation 0 that its window lacks, if it has the others.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub skipped: u32,
+    /// Whether the limit on shards has kept its window below its size.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub is_cut: bool,
 }
 
 /// A model.
@@ -489,6 +506,11 @@ impl Training {
             generation.is_excluded = true;
             generation.played.get_or_insert_default();
         }
+    }
+
+    /// The inputs of the last training that has begun, with its generation.
+    pub(crate) fn newest_lesson(&self) -> Option<(u32, Lesson)> {
+        self.numbered().rev().find_map(|(number, generation)| Some((number, generation.lesson?)))
     }
 
     /// The newest review with its generation.

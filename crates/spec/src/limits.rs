@@ -299,7 +299,7 @@ pub const TRAININGS_MAX: usize = 100;
 pub const GENERATIONS_MAX: u32 = 10_000;
 /// Outputs of one Job, and shards in the runs that one Training keeps. One of them must not fill the catalog.
 pub const OUTPUTS_MAX: u32 = 50_000;
-/// Shards of older generations in a window, for the same reason.
+/// Shards of older generations in a window, for the same reason. A Training can begin with as many.
 pub const WINDOW_SHARDS_MAX: usize = 50_000;
 /// Pairs of one task of a Training's matches. Their scores must fit into one result.
 pub const BATCH_PAIRS_MAX: u32 = 512;
@@ -326,8 +326,6 @@ pub const REVISIONS_MAX: usize = 1_000;
 pub const REVISIONS_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// Bytes of a Training's settings as JSON. They travel with each task; larger ones belong in the uploaded directory.
 pub const SETTINGS_BYTES_MAX: usize = 16 * 1024;
-/// Existing shards that a Training begins with. One log entry holds their digests.
-pub const IMPORTED_SHARDS_MAX: usize = 10_000;
 /// Metrics of the players or of the trainer in one generation. One log entry holds them.
 pub const METRICS_MAX: usize = 1_000;
 /// Metrics of all generations of one Training, in about 80 MiB of each replica.

@@ -25,7 +25,10 @@ const BODY_TIMEOUT: Duration = Duration::from_secs(30);
 /// Bound of the body of a request to this path.
 pub(crate) fn bytes_max(path: &str) -> usize {
     let is_batch = matches!(path, "/work/add_batch" | "/work/complete_batch" | "/swim/call")
-        || path.ends_with("/data/compare");
+        || path.ends_with("/data/compare")
+        // A spec may list the shards of a whole window.
+        || path == "/trainings"
+        || path.starts_with("/trainings/") && path.ends_with("/orders");
     if is_batch { BATCH_BODY_BYTES_MAX } else { BODY_BYTES_MAX }
 }
 

@@ -30,7 +30,7 @@ use crate::queue::{capability, pool};
 use crate::ratings::RatingsChange;
 use crate::run::Ending;
 use crate::run::change::RunChange;
-use crate::training::{TrainingChange, TrainingSpec, TrainingStep};
+use crate::training::{Lesson, TrainingChange, TrainingSpec, TrainingStep};
 
 impl Command {
     /// Leaves out that the CPUs of threads are required, in a format that reduces no CPUs and cannot store this.
@@ -339,6 +339,7 @@ fn of_training(change: &TrainingChange) -> u16 {
 fn of_training_step(step: &TrainingStep) -> u16 {
     match step {
         TrainingStep::Release => FORMAT_12,
+        TrainingStep::Submit(_, _, Some(lesson)) => of_lesson(lesson),
         TrainingStep::Diverged { pauses: _ } | TrainingStep::Matched(_) => FORMAT_11,
         TrainingStep::Measured(_, _)
         | TrainingStep::Ungated
@@ -346,7 +347,7 @@ fn of_training_step(step: &TrainingStep) -> u16 {
         | TrainingStep::Unrated
         | TrainingStep::Revise(_) => FORMAT_10,
         TrainingStep::Open(_)
-        | TrainingStep::Submit(_, _, _)
+        | TrainingStep::Submit(_, _, None)
         | TrainingStep::Retry(_)
         | TrainingStep::Close(_)
         | TrainingStep::Replayed(_)
@@ -359,6 +360,12 @@ fn of_training_step(step: &TrainingStep) -> u16 {
         | TrainingStep::Reviewed(_, _)
         | TrainingStep::RollBack(_, _) => FORMAT_WITH_TRAINING,
     }
+}
+
+fn of_lesson(lesson: &Lesson) -> u16 {
+    let Lesson { parent: _, oldest: _, positions: _, manifest: _, begun: _, skipped, is_cut } =
+        *lesson;
+    since(FORMAT_12, skipped > 0 || is_cut).max(FORMAT_WITH_TRAINING)
 }
 
 fn of_optimization(change: &OptimizationChange) -> u16 {

@@ -284,6 +284,7 @@ impl Machine {
         }
         self.check_room(queue, 0)?;
         let first = self.first_generation(queue, spec)?;
+        let positions_before = self.positions_before(spec, &first);
         let shards = first.played.iter().flat_map(|it| it.shards.iter().copied());
         let model = first.model.into_iter().flat_map(|it| [Some(it.digest), it.state]).flatten();
         let imported = shards.chain(model).map(DataWord::Input);
@@ -306,6 +307,7 @@ impl Machine {
             revisions: Vec::new(),
             declared: None,
             pauses_by_default: self.facts.format >= FORMAT_11,
+            positions_before,
         };
         self.facts.trainings.insert(id.clone(), Arc::new(training));
         self.tell_news(id, 0, TrainingNews::State(TrainingState::Running));

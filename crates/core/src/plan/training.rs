@@ -13,6 +13,7 @@ mod repair;
 mod results;
 mod review;
 mod syllabus;
+mod window;
 
 use alloc::boxed::Box;
 use alloc::format;

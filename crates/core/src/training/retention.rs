@@ -65,6 +65,7 @@ impl Training {
             {
                 played.shards = Arc::default();
                 played.sizes = Arc::default();
+                played.departed = 0;
             }
         }
     }
@@ -159,5 +160,5 @@ fn can_release(generation: &Generation) -> bool {
 
 /// The shards that a generation still has.
 fn shards_of(generation: &Generation) -> impl Iterator<Item = BlobId> {
-    generation.played.iter().flat_map(|played| played.shards.iter().copied())
+    generation.shards().map(|(_, shard)| shard)
 }

@@ -148,7 +148,7 @@ pub struct InitialModel {
     /// The digest of a file or directory from `ringrift data put`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub model: Option<String>,
-    /// The digests of existing shards, oldest first, at most 10,000. They leave the replay buffer as generation 0.
+    /// The digests of existing shards, oldest first, at most 50,000. They leave the replay buffer as generation 0.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub games: Vec<String>,
     /// The positions of all those shards. By default each counts like a shard of generation 1.

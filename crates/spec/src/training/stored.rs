@@ -379,7 +379,7 @@ impl TrainingSpec {
         at_most("settings", "bytes", self.settings.len(), limits::SETTINGS_BYTES_MAX)?;
         within("seed_bits", self.seed_bits.unwrap_or(SEED_BITS_MAX), 1..=SEED_BITS_MAX)?;
         if let Some(ImportedGames { shards, positions }) = &self.imported {
-            at_most("initial.games", "shards", shards.len(), limits::IMPORTED_SHARDS_MAX)?;
+            at_most("initial.games", "shards", shards.len(), limits::WINDOW_SHARDS_MAX)?;
             within("initial.positions", positions.unwrap_or(1), 1..=POSITIONS_MAX)?;
         }
         within("generation.games_per_shard", self.games_per_shard, 1..=u32::MAX)?;

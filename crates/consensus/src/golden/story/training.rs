@@ -99,8 +99,15 @@ impl Story {
             state: None,
             curves: None,
         };
-        let lesson =
-            Lesson { parent: 0, oldest: 1, positions: 90, manifest: blob(3), begun: Moment(5) };
+        let lesson = Lesson {
+            parent: 0,
+            oldest: 1,
+            positions: 90,
+            manifest: blob(3),
+            begun: Moment(5),
+            skipped: 0,
+            is_cut: false,
+        };
         let steps = [
             TrainingStep::Trained(model(0).into()),
             TrainingStep::Open(0),

@@ -12,6 +12,7 @@ mod orders;
 mod programs;
 mod reactions;
 mod updates;
+mod window;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -31,8 +32,8 @@ use crate::queue::tenant::QueueSettings;
 use crate::run::{Contestant, Openings, Play, RunSpec, Score, Stop, Verdict};
 use crate::time::{Moment, Span};
 use crate::training::{
-    ByHand, DAY, GateMode, GateSpec, Initial, MODEL, Order, SpecUpdate, Training, TrainingChange,
-    TrainingSpec, TrainingState, TrainingStep, Trigger, WindowSpec,
+    ByHand, DAY, ForkPoint, GateMode, GateSpec, Initial, MODEL, Order, SpecUpdate, Training,
+    TrainingChange, TrainingSpec, TrainingState, TrainingStep, Trigger, WindowSpec,
 };
 
 fn id() -> RunId {
@@ -157,6 +158,23 @@ impl Loop {
 
     fn change(&mut self, change: TrainingChange) -> Result<Reply, Refusal> {
         self.bench.apply(Command::ChangeTraining { training: id(), change })
+    }
+
+    /// Puts a fork with this spec in the place of the Training. It gets there by a plain fork.
+    fn replace_by_fork(&mut self, spec: TrainingSpec) {
+        let forked = TrainingSpec { initial: Initial::Forked, ..self.training().spec.clone() };
+        for (from, to, mut spec) in [("t", "u", forked), ("u", "t", spec)] {
+            let plain = ForkPoint { training: id(), generation: None };
+            spec.fork.get_or_insert(plain).training = from.parse().unwrap();
+            let queue = QueueName::default();
+            let start = TrainingChange::Start { queue, spec: Box::new(spec), owner: None };
+            for (training, change) in
+                [(to, start), (from, TrainingChange::Pause), (from, TrainingChange::Forget)]
+            {
+                let training = training.parse().unwrap();
+                self.bench.apply(Command::ChangeTraining { training, change }).unwrap();
+            }
+        }
     }
 
     fn hold(&mut self, blob: BlobId) -> BlobId {

@@ -4,7 +4,7 @@ use alloc::format;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use crate::command::Refusal;
+use crate::command::{FORMAT_12, Refusal};
 use crate::id::QueueName;
 use crate::limits;
 use crate::machine::{Machine, invalid};
@@ -56,11 +56,20 @@ impl Machine {
         Ok(Generation { played, model, ..Generation::default() })
     }
 
+    /// The positions of a fork's source that are not among its first games.
+    pub(super) fn positions_before(&self, spec: &TrainingSpec, first: &Generation) -> u64 {
+        let Some(fork) = spec.fork.as_ref().filter(|_| self.facts.format >= FORMAT_12) else {
+            return 0;
+        };
+        let last = fork.generation.unwrap_or(u32::MAX);
+        let source = self.facts.trainings.get(&fork.training);
+        source.map_or(0, |source| source.total_positions(last)).saturating_sub(first.positions())
+    }
+
     /// The newest shards that a Training still has.
     fn games_up_to(&self, source: &Training, last: u32) -> Option<Played> {
-        let usable = source.numbered().filter(|(number, it)| *number <= last && !it.is_excluded);
-        let all = usable.flat_map(|(_, it)| &it.played).flat_map(|played| {
-            played.shards.iter().enumerate().map(|(at, shard)| (*shard, played.size_of(at)))
+        let all = source.games_until(last).flat_map(|(_, generation, played)| {
+            generation.shards().map(|(index, shard)| (shard, played.size_of(index as usize)))
         });
         let kept = Vec::from_iter(all.filter(|(shard, _)| self.facts.catalog.is_available(*shard)));
         let newest = kept.rchunks(limits::WINDOW_SHARDS_MAX).next()?;

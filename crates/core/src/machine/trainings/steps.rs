@@ -169,6 +169,9 @@ impl Machine {
         training.children.insert(run, (number, now));
         if let Some(lesson) = lesson {
             training.release_games_before(lesson.oldest);
+            if let Some(first) = &mut self.generation(id, 0)?.played {
+                first.departed = first.departed.max(lesson.skipped);
+            }
             self.generation(id, number)?.lesson = Some(lesson);
             self.grant_to_run(id, Some(lesson.manifest));
             let details = spec.program().env.get("RINGRIFT_WINDOW_INFO");

@@ -28,6 +28,7 @@ impl Machine {
             missing_metrics(training),
             divergence(training),
             empty_fork(training),
+            cut_window(training),
             self.equal_pairs(training),
         ];
         let of_runs =
@@ -160,4 +161,13 @@ fn empty_fork(training: &Training) -> Option<String> {
             fork.training
         )
     })
+}
+
+fn cut_window(training: &Training) -> Option<String> {
+    let (number, lesson) = training.newest_lesson().filter(|(_, lesson)| lesson.is_cut)?;
+    Some(format!(
+        "the replay buffer of g{number} has only {} positions, since it may have at most {} older shards; raise generation.games_per_shard, or lower window.positions_max",
+        lesson.positions,
+        limits::WINDOW_SHARDS_MAX
+    ))
 }

@@ -82,6 +82,7 @@ pub(super) fn played<'a>(
         repeats: sum("repeats"),
         metrics: room.map(|room| fields::means(reported(), &COUNTS, room)).unwrap_or_default(),
         lacks_positions: room.is_some() && reported().any(|fields| !fields.has("positions")),
+        departed: 0,
     }
 }
 

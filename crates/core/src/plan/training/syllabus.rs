@@ -5,14 +5,12 @@ use alloc::format;
 use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
 
-use super::{Planner, Ruling, results};
-use crate::command::FORMAT_12;
+use super::window::{WindowExtent, first_unlearnt};
+use super::{Planner, results};
 use crate::data::{BlobId, DataWord};
-use crate::limits;
 use crate::time::Moment;
 use crate::training::{
-    Generation, Initial, Lesson, Played, Stage, Training, TrainingChange, TrainingStep, UNCHANGED,
-    WindowSpec, decimal,
+    Initial, Lesson, Stage, Training, TrainingChange, TrainingStep, UNCHANGED, decimal,
 };
 
 /// A training whose manifest has no digest yet.
@@ -24,8 +22,7 @@ pub struct Syllabus {
     pub details: String,
     generation: u32,
     parent: u32,
-    oldest: u32,
-    positions: u64,
+    window: WindowExtent,
     begun: Moment,
     samples: u64,
     /// The state of the parent's trainer, unless it is lost.
@@ -42,7 +39,8 @@ impl Syllabus {
         manifest: BlobId,
         details: BlobId,
     ) -> Option<TrainingChange> {
-        let Self { generation, parent, oldest, positions, begun, samples, .. } = *self;
+        let Self { generation, parent, window, begun, samples, .. } = *self;
+        let WindowExtent { oldest, skipped, positions, is_cut } = window;
         let mut variables = Vec::from([
             ("MODEL", DataWord::Input(training.digest(parent)?).to_string()),
             ("WINDOW", DataWord::List(manifest).to_string()),
@@ -61,85 +59,24 @@ impl Syllabus {
         let step = TrainingStep::Submit(
             Stage::Train,
             Box::new(super::preferring(job, self.preferences.clone())),
-            Some(Lesson { parent, oldest, positions, manifest, begun }),
+            Some(Lesson { parent, oldest, positions, manifest, begun, skipped, is_cut }),
         );
         Some(TrainingChange::Step { version: training.version, generation, step })
     }
 }
 
 impl Planner<'_> {
-    /// The generations up to this one whose games may be learnt.
-    fn games_until(
-        &self,
-        number: u32,
-    ) -> impl DoubleEndedIterator<Item = (u32, &Generation, &Played)> {
-        let numbered = self.training.numbered();
-        let usable =
-            numbered.filter(move |(older, generation)| *older <= number && !generation.is_excluded);
-        usable.filter_map(|(older, generation)| {
-            Some((older, generation, generation.played.as_ref()?))
-        })
-    }
-
-    fn positions_between(&self, first: u32, last: u32) -> u64 {
-        let games = self.games_until(last).filter(|(number, ..)| *number >= first);
-        games.map(|(.., played)| played.positions).fold(0, u64::saturating_add)
-    }
-
-    /// The oldest generation in the window of a model, and the window's positions.
-    fn window(&self, number: u32, spec: &WindowSpec) -> (u32, u64) {
-        let first_new = first_unlearnt(self.training.learnt());
-        let wanted = spec.positions(self.positions_between(0, number));
-        let mut positions = 0_u64;
-        let mut shards = 0;
-        let mut oldest = number;
-        let newest_first = self.games_until(number).rev();
-        for (older, _, played) in newest_first.take_while(|(.., played)| !played.shards.is_empty())
-        {
-            shards += played.shards.len();
-            if older >= first_new || positions < wanted && shards <= limits::WINDOW_SHARDS_MAX {
-                positions = positions.saturating_add(played.positions);
-                oldest = older;
-            }
-        }
-        (oldest, positions)
-    }
-
-    /// Lets a smaller window count at once if the catalog is nearly full. Otherwise it would wait for the next training, which
-    /// needs new blobs. With room to spare it does wait, so that a mistaken update can be taken back.
-    pub(super) fn release(&self) -> Option<Ruling> {
-        let training = self.training;
-        let window = &training.spec.window;
-        let has_shrunk = training.revisions.iter().any(|revision| {
-            let old = &revision.replaced.window;
-            old.positions_min > window.positions_min || old.positions_max > window.positions_max
-        });
-        if !self.is_short_of_blobs || !has_shrunk || self.format < FORMAT_12 {
-            return None;
-        }
-        let next = (training.settled + 1).min(training.next_generation().checked_sub(1)?);
-        let (mut oldest, _) = self.window(next, window);
-        // A training that has begun keeps its games.
-        for (number, generation) in training.numbered().skip(training.settled as usize) {
-            if let Some(lesson) = generation.lesson
-                && self.run_of(Stage::Train, number).is_some_and(|run| run.ended.is_none())
-            {
-                oldest = oldest.min(lesson.oldest);
-            }
-        }
-        training.keeps_games_before(oldest).then_some(Ruling::Record(oldest, TrainingStep::Release))
-    }
-
     /// A generation in the window of a model whose lost shards must be played again first.
     pub(super) fn awaited_replay(&self, number: u32) -> Option<u32> {
         if self.catalog.lost().is_empty() {
             return None;
         }
-        let (oldest, _) = self.window(number, &self.training.spec_of(Stage::Train, number).window);
+        let oldest = self.window(number, self.training.spec_of(Stage::Train, number)).oldest;
         // Imported games have no players.
-        let mut window = self.games_until(number).filter(|(older, ..)| *older >= oldest.max(1));
-        let awaited = window.find(|(older, generation, played)| {
-            played.shards.iter().any(|shard| self.lacks(*shard))
+        let mut window =
+            self.training.games_until(number).filter(|(older, ..)| *older >= oldest.max(1));
+        let awaited = window.find(|(older, generation, _)| {
+            generation.shards().any(|(_, shard)| self.lacks(shard))
                 && self.has_players(generation)
                 && !self.is_beyond_replay(*older)
         });
@@ -153,16 +90,16 @@ impl Planner<'_> {
         if self.awaited_replay(number).is_some() {
             return None;
         }
-        let (oldest, positions) = self.window(number, &spec.window);
-        let [manifest, details] =
-            self.list(self.games_until(number).filter(|(it, ..)| *it >= oldest))?;
+        let window = self.window(number, spec);
+        let [manifest, details] = self.list(window, number)?;
         let pace =
             spec.react.pace.map_or(UNCHANGED, |_| self.training.last_review().1.pace.reuse_milli());
         let reuse = u64::from(spec.reuse_milli) * u64::from(pace);
-        let first = self.retrained().map_or(first_new, first_unlearnt).max(oldest);
+        let first = self.retrained().map_or(first_new, first_unlearnt).max(window.oldest);
         // A forked model has learnt the games that came with it.
-        let new =
-            self.positions_between(first.max((spec.initial == Initial::Forked).into()), number);
+        let new = self
+            .training
+            .positions_between(first.max((spec.initial == Initial::Forked).into()), number);
         let samples = new.saturating_mul(reuse / u64::from(UNCHANGED)).div_ceil(UNCHANGED.into());
         let parent = self.parent(spec.restart_after)?;
         Some(Syllabus {
@@ -175,24 +112,20 @@ impl Planner<'_> {
             generation: number,
             parent,
             state: self.training.generation(parent)?.model?.state.filter(|it| self.has_blob(it)),
-            oldest,
-            positions,
+            window,
             begun: self.runs.now,
             samples,
         })
     }
 
     /// The manifest and the details of a window, without its lost shards.
-    fn list<'a>(
-        &self,
-        window: impl Iterator<Item = (u32, &'a Generation, &'a Played)>,
-    ) -> Option<[String; 2]> {
+    fn list(&self, window: WindowExtent, newest: u32) -> Option<[String; 2]> {
         let mut manifest = String::new();
         let mut details = String::new();
-        for (number, generation, played) in window {
+        for (number, generation, played) in self.training.games_until(newest) {
             let player = format!("g{}", generation.player);
-            for (index, shard) in (0..).zip(played.shards.iter()) {
-                if !self.lacks(*shard) {
+            for (index, shard) in generation.shards() {
+                if (number, index) >= (window.oldest, window.skipped) && !self.lacks(shard) {
                     manifest.push_str(&format!("{shard} g{number} {index} {player}\n"));
                     let opponent = generation.opponent_of(index).map(|it| it.to_string());
                     let both = [&player, opponent.as_ref().unwrap_or(&player)];
@@ -229,9 +162,4 @@ impl Planner<'_> {
         let is_usable = self.training.generation(last)?.gate.is_some() && !self.is_lost(last);
         Some(if count.is_multiple_of(restart_after) || !is_usable { reign.model } else { last })
     }
-}
-
-/// The first generation whose games a model has not learnt. The first model has not seen the imported ones.
-const fn first_unlearnt(model: u32) -> u32 {
-    if model == 0 { 0 } else { model + 1 }
 }

@@ -1,7 +1,6 @@
 //! Forks, and outside models.
 
 use super::*;
-use crate::training::ForkPoint;
 
 /// The Training `t` is a fork of a fork of an earlier `t`, and both of those are forgotten.
 #[test]

@@ -1,0 +1,39 @@
+//! The size of the window in forks, and at the limit on shards.
+
+use super::*;
+use crate::training::ImportedGames;
+
+fn growing(generations: u32) -> TrainingSpec {
+    let window = WindowSpec { positions_min: 600, positions_max: 1 << 30 };
+    TrainingSpec { window, gate: None, ..spec(Order::Lockstep(0), generations) }
+}
+
+fn windows(training: &Training) -> Vec<u64> {
+    each(training, |generation| generation.lesson.unwrap().positions)
+}
+
+#[test]
+fn a_fork_has_the_window_that_its_source_would_have() {
+    let of_source = windows(Loop::new(growing(75), 1).rest());
+    let mut world = Loop::new(growing(60), 1);
+    let source = world.rest().clone();
+    world.replace_by_fork(TrainingSpec { initial: Initial::Forked, ..growing(15) });
+    let fork = world.until(|training| training.settled == 4);
+    let (_, oldest) = source.generations.iter().flat_map(|it| it.shards()).next().unwrap();
+    assert!(fork.blobs().all(|blob| blob != oldest) && fork.generations[0].shards().count() > 0);
+    let of_fork = windows(world.rest());
+    for (own, expected) in of_fork.iter().zip(&of_source[60..]) {
+        assert!(own.abs_diff(*expected) < 300, "{of_fork:?} against {of_source:?}");
+    }
+}
+
+#[test]
+fn a_window_at_the_limit_on_shards_stays_full_and_says_so() {
+    let shards = vec![hash("imported"); limits::WINDOW_SHARDS_MAX].into();
+    let imported = Some(ImportedGames { shards, positions: None });
+    let window = WindowSpec { positions_min: 1 << 30, positions_max: 1 << 30 };
+    let mut world = Loop::new(TrainingSpec { imported, window, ..growing(3) }, 1);
+    assert_eq!(windows(world.rest()), [5_000_300, 5_000_000, 5_000_000]);
+    assert_eq!(world.details.lines().count(), limits::WINDOW_SHARDS_MAX);
+    assert!(world.warnings().contains("g3 has only 5000000 positions"), "{}", world.warnings());
+}
