@@ -446,9 +446,9 @@ impl Event {
                 TrainingNews::Found(Finding::Plateau { .. }) => EventKind::PlateauDetected,
                 TrainingNews::Found(Finding::Diverged { .. }) => EventKind::TrainingDiverged,
                 TrainingNews::Found(Finding::Boost { .. }) => EventKind::ExplorationBoost,
-                TrainingNews::Found(Finding::Drift(_) | Finding::WrongNode { .. }) => {
-                    EventKind::QualityDegraded
-                }
+                TrainingNews::Found(
+                    Finding::Drift(_) | Finding::WrongNode { .. } | Finding::NoState { .. },
+                ) => EventKind::QualityDegraded,
             },
             Self::OnNode { incident, node: _ } => match incident {
                 Incident::ElectionReset => EventKind::ElectionReset,

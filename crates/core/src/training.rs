@@ -218,6 +218,9 @@ pub struct Lesson {
     /// Whether the limit on shards has kept its window below its size.
     #[serde(default, skip_serializing_if = "is_default")]
     pub is_cut: bool,
+    /// The model that was meant to be its parent, if the state of that one's trainer was missing.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub lacks_state: Option<u32>,
 }
 
 /// A model.
@@ -489,6 +492,11 @@ impl Training {
     #[must_use]
     pub fn digest(&self, model: u32) -> Option<BlobId> {
         Some(self.generation(model)?.model?.digest)
+    }
+
+    /// The model that a trainer gets as this parent.
+    pub(crate) fn trainable(&self, parent: u32) -> Option<Model> {
+        self.generation(parent)?.model
     }
 
     /// The champion; `None` before the first model.

@@ -338,6 +338,8 @@ pub const DUELS_MAX: u32 = 256;
 pub const DUELS_BYTES_MAX: usize = 6 << 20;
 /// An Optimization tries a failed run again after this time. One bad node may fail any of its thousands of generations.
 pub const OPTIMIZATION_RETRY_PAUSE: Span = Span::seconds(60);
+/// A trainer waits so long for its lost state, which lets a machine reboot.
+pub const TRAINER_STATE_WAIT: Span = Span::seconds(600);
 /// A Training tries a failed run again after this time.
 pub const TRAINING_RETRY_PAUSE: Span = Span::seconds(1_800);
 

@@ -363,9 +363,17 @@ fn of_training_step(step: &TrainingStep) -> u16 {
 }
 
 fn of_lesson(lesson: &Lesson) -> u16 {
-    let Lesson { parent: _, oldest: _, positions: _, manifest: _, begun: _, skipped, is_cut } =
-        *lesson;
-    since(FORMAT_12, skipped > 0 || is_cut).max(FORMAT_WITH_TRAINING)
+    let Lesson {
+        parent: _,
+        oldest: _,
+        positions: _,
+        manifest: _,
+        begun: _,
+        skipped,
+        is_cut,
+        lacks_state,
+    } = *lesson;
+    since(FORMAT_12, skipped > 0 || is_cut || lacks_state.is_some()).max(FORMAT_WITH_TRAINING)
 }
 
 fn of_optimization(change: &OptimizationChange) -> u16 {

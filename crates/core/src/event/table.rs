@@ -261,7 +261,7 @@ kinds! {
     ExplorationBoost = "exploration_boost", Info, ["EXPLORATION_BOOST"], "the players explore more",
         "{training_id}: {message}",
         { training_id: Text, generation: Number, message: Text, factor_milli: Number }
-    QualityDegraded = "quality_degraded", Warning, ["QUALITY_DEGRADED"], "a generation or the shards of one node are outliers",
+    QualityDegraded = "quality_degraded", Warning, ["QUALITY_DEGRADED"], "a generation or the shards of one node are outliers, or a trainer's state is missing",
         "{training_id}: {message}",
         { training_id: Text, generation: Number, message: Text, signal: MaybeText, node_id: MaybeText, replaced: Number }
     TrainingDiverged = "training_diverged", Warning, [], "the loss of a model is not finite, so it is dropped",

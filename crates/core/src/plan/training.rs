@@ -9,6 +9,7 @@ mod check;
 mod fields;
 mod league;
 mod matches;
+mod parent;
 mod repair;
 mod results;
 mod review;
@@ -392,7 +393,7 @@ impl Planner<'_> {
                 )));
             }
         }
-        Some(self.model(number, Stage::Train))
+        Some(self.train(number))
     }
 
     /// Says how many shards the next training waits for.

@@ -184,6 +184,13 @@ pub enum Finding {
         /// Whether the Training pauses.
         pauses: bool,
     },
+    /// The state of a model's trainer is missing.
+    NoState {
+        /// The model.
+        model: u32,
+        /// The parent in its place; the same one if no ancestor has a state.
+        parent: u32,
+    },
 }
 
 impl fmt::Display for Finding {
@@ -214,6 +221,15 @@ impl fmt::Display for Finding {
                     "the trainer goes on from"
                 };
                 write!(f, "g{model} has diverged and is dropped; {next} g{champion}")
+            }
+            Self::NoState { model, parent } if model == parent => {
+                write!(f, "the trainer's state of g{model} is missing, so it goes on without one")
+            }
+            Self::NoState { model, parent } => {
+                write!(
+                    f,
+                    "the trainer's state of g{model} is missing, so it goes on from g{parent}"
+                )
             }
             Self::Drift(signal) => {
                 write!(f, "{} differs much from the generations before", signal.words()[1])

@@ -107,6 +107,7 @@ impl Story {
             begun: Moment(5),
             skipped: 0,
             is_cut: false,
+            lacks_state: None,
         };
         let steps = [
             TrainingStep::Trained(model(0).into()),

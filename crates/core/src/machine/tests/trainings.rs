@@ -11,6 +11,7 @@ mod league;
 mod orders;
 mod programs;
 mod reactions;
+mod states;
 mod updates;
 mod window;
 
@@ -209,7 +210,7 @@ impl Loop {
                     self.manifests.insert(manifest, syllabus.manifest.clone());
                     let details = self.hold(hash(&syllabus.details));
                     self.details.clone_from(&syllabus.details);
-                    syllabus.change(self.training(), manifest, details).unwrap()
+                    syllabus.change(self.training(), manifest, details)
                 }
             };
         self.change(change.clone()).unwrap();

@@ -177,9 +177,27 @@ impl Machine {
             let details = spec.program().env.get("RINGRIFT_WINDOW_INFO");
             self.grant_to_run(id, details.and_then(|word| BlobId::all_in(word).next()));
             self.tell_news(id, number, TrainingNews::Began(lesson.manifest));
+            self.report_missing_state(id, number, lesson)?;
         }
         self.apply_timeouts(id);
         Ok(())
+    }
+
+    /// Some trainers would begin with random weights, so a person decides if a state is lost and no ancestor has one.
+    fn report_missing_state(
+        &mut self,
+        id: &RunId,
+        number: u32,
+        lesson: Lesson,
+    ) -> Result<(), Refusal> {
+        let Some(model) = lesson.lacks_state else { return Ok(()) };
+        let finding = Finding::NoState { model, parent: lesson.parent };
+        if self.generation(id, number)?.findings.contains(&finding) {
+            return Ok(());
+        }
+        let had_one = self.training(id)?.trainable(model).is_some_and(|it| it.state.is_some());
+        let pauses = had_one && model == lesson.parent;
+        self.take_findings(id, number, &Findings { all: [finding].into(), pauses })
     }
 
     /// A shard with another digest takes the place of a lost one. The program is not deterministic then, but no game is missing.

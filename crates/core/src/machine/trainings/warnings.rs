@@ -29,6 +29,7 @@ impl Machine {
             divergence(training),
             empty_fork(training),
             cut_window(training),
+            missing_state(training),
             self.equal_pairs(training),
         ];
         let of_runs =
@@ -170,4 +171,13 @@ fn cut_window(training: &Training) -> Option<String> {
         lesson.positions,
         limits::WINDOW_SHARDS_MAX
     ))
+}
+
+fn missing_state(training: &Training) -> Option<String> {
+    let mut recent = training.numbered().rev().take(limits::GENERATIONS_RECENT as usize);
+    recent.find_map(|(number, generation)| {
+        let lesson = generation.lesson?;
+        let finding = Finding::NoState { model: lesson.lacks_state?, parent: lesson.parent };
+        Some(format!("in g{number}, {finding}"))
+    })
 }

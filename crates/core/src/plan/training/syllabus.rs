@@ -5,6 +5,7 @@ use alloc::format;
 use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
 
+use super::parent::TrainerStart;
 use super::window::{WindowExtent, first_unlearnt};
 use super::{Planner, results};
 use crate::data::{BlobId, DataWord};
@@ -21,28 +22,22 @@ pub struct Syllabus {
     /// A line of JSON for each of these shards, for the trainer.
     pub details: String,
     generation: u32,
-    parent: u32,
+    start: TrainerStart,
     window: WindowExtent,
     begun: Moment,
     samples: u64,
-    /// The state of the parent's trainer, unless it is lost.
-    state: Option<BlobId>,
     preferences: Vec<String>,
 }
 
 impl Syllabus {
     /// The step that records the lesson and submits its Job, from the digests of the two texts.
     #[must_use]
-    pub fn change(
-        &self,
-        training: &Training,
-        manifest: BlobId,
-        details: BlobId,
-    ) -> Option<TrainingChange> {
-        let Self { generation, parent, window, begun, samples, .. } = *self;
+    pub fn change(&self, training: &Training, manifest: BlobId, details: BlobId) -> TrainingChange {
+        let Self { generation, start, window, begun, samples, .. } = *self;
+        let TrainerStart { parent, model, state, lacks_state } = start;
         let WindowExtent { oldest, skipped, positions, is_cut } = window;
         let mut variables = Vec::from([
-            ("MODEL", DataWord::Input(training.digest(parent)?).to_string()),
+            ("MODEL", DataWord::Input(model).to_string()),
             ("WINDOW", DataWord::List(manifest).to_string()),
             ("WINDOW_INFO", DataWord::Input(details).to_string()),
             ("SAMPLES", samples.to_string()),
@@ -50,7 +45,7 @@ impl Syllabus {
         let spec = training.spec_of(Stage::Train, generation);
         if spec.has_state {
             variables.push(("STATE_OUT", DataWord::Output(results::STATE.into()).to_string()));
-            variables.extend(self.state.map(|state| ("STATE", DataWord::Input(state).to_string())));
+            variables.extend(state.map(|state| ("STATE", DataWord::Input(state).to_string())));
         }
         if spec.react.has_reviews() {
             variables.push(("RATE_FACTOR", decimal(training.last_review().1.rate_milli)));
@@ -59,9 +54,18 @@ impl Syllabus {
         let step = TrainingStep::Submit(
             Stage::Train,
             Box::new(super::preferring(job, self.preferences.clone())),
-            Some(Lesson { parent, oldest, positions, manifest, begun, skipped, is_cut }),
+            Some(Lesson {
+                parent,
+                oldest,
+                positions,
+                manifest,
+                begun,
+                skipped,
+                is_cut,
+                lacks_state,
+            }),
         );
-        Some(TrainingChange::Step { version: training.version, generation, step })
+        TrainingChange::Step { version: training.version, generation, step }
     }
 }
 
@@ -101,7 +105,6 @@ impl Planner<'_> {
             .training
             .positions_between(first.max((spec.initial == Initial::Forked).into()), number);
         let samples = new.saturating_mul(reuse / u64::from(UNCHANGED)).div_ceil(UNCHANGED.into());
-        let parent = self.parent(spec.restart_after)?;
         Some(Syllabus {
             preferences: (self.trainers)(
                 &spec.train.needs,
@@ -110,8 +113,7 @@ impl Planner<'_> {
             manifest,
             details,
             generation: number,
-            parent,
-            state: self.training.generation(parent)?.model?.state.filter(|it| self.has_blob(it)),
+            start: self.trainer_start(spec)?,
             window,
             begun: self.runs.now,
             samples,
@@ -140,26 +142,5 @@ impl Planner<'_> {
             }
         }
         Some([manifest, details])
-    }
-
-    /// The model of a `retrain`, until another one has been trained.
-    fn retrained(&self) -> Option<u32> {
-        let reign = self.training.reigns.last()?;
-        let mut later = self.training.generations.iter().skip(reign.after as usize + 1);
-        (reign.by_hand.as_ref()?.is_retrain && later.all(|it| it.model.is_none()))
-            .then_some(reign.model)
-    }
-
-    /// The trainer goes on from its own weights whatever the verdict, so a strict gate costs little. It returns to the champion
-    /// after some failures in a row, after a dropped candidate, and after a person has named the champion.
-    fn parent(&self, restart_after: u32) -> Option<u32> {
-        let reign = self.training.reigns.last()?;
-        let failed = self.training.numbered().filter(|(number, it)| {
-            *number > reign.after && it.model.is_some() && it.lesson.is_some()
-        });
-        let (count, last) =
-            failed.fold((0_u32, reign.model), |(count, _), (number, _)| (count + 1, number));
-        let is_usable = self.training.generation(last)?.gate.is_some() && !self.is_lost(last);
-        Some(if count.is_multiple_of(restart_after) || !is_usable { reign.model } else { last })
     }
 }

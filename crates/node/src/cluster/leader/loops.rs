@@ -135,7 +135,7 @@ async fn of_training(
             let (manifest, details) = futures::future::try_join(manifest, details)
                 .await
                 .map_err(|error| error.to_string())?;
-            syllabus.change(&training, manifest, details).ok_or("the parent has no model")?
+            syllabus.change(&training, manifest, details)
         }
     };
     Ok(Some(Command::ChangeTraining { training: id.clone(), change }))

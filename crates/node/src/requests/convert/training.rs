@@ -301,6 +301,7 @@ fn of_finding(finding: &Finding) -> Value {
             json!({ "remedy": remedy.words()[0], "elo_upper": elo_upper })
         }
         Finding::Diverged { champion, model: _, pauses: _ } => json!({ "champion": champion }),
+        Finding::NoState { .. } => json!({ "signal": null, "node_id": null, "replaced": 0 }),
         Finding::Boost { milli } => json!({ "factor_milli": milli }),
         Finding::Drift(signal) => {
             json!({ "signal": signal.words()[0], "node_id": null, "replaced": 0 })
