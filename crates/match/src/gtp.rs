@@ -10,10 +10,10 @@ use std::time::Duration;
 use clap::{Args, value_parser};
 use player::Player;
 use ringrift_spec::play::{go, opening};
-use ringrift_wire::any_game::{GameFault, RunnerGame, RunnerPair, RunnerReport};
+use ringrift_wire::any_game::{BatchPair, GameFault, RunnerGame, RunnerPair, RunnerReport};
 use ringrift_wire::pair::{Contestant, Ending, Score};
 use rules::{GoPosition, RuleSet};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::clock::today;
 use crate::engine::Fault;
@@ -87,17 +87,31 @@ pub fn serve(rules: GoRules) -> io::Result<()> {
         {
             one.options = options;
         }
-        let played = play(&rules, &pair, &mut room);
+        let played = play_task(&rules, pair, &mut room);
         if played.is_err() {
             room = None;
         }
-        tasks.reply(
-            played
-                .map(|report| json!(report))
-                .map_err(|fault| format!("{fault}{}", fault.hint_at_start())),
-        )?;
+        tasks.reply(played.map_err(|fault| format!("{fault}{}", fault.hint_at_start())))?;
     }
     Ok(())
+}
+
+/// The result of a pair, or of all pairs of a batch. The engines play one game at a time.
+fn play_task(
+    rules: &GoRules,
+    mut pair: RunnerPair,
+    room: &mut Option<Room>,
+) -> Result<Value, Fault> {
+    let batch = std::mem::take(&mut pair.batch);
+    if batch.is_empty() {
+        return Ok(json!(play(rules, &pair, room)?));
+    }
+    let mut reports = Vec::new();
+    for BatchPair { index, opening, seats } in batch {
+        pair = RunnerPair { index, opening, seats, ..pair };
+        reports.push(play(rules, &pair, room)?);
+    }
+    Ok(json!({ "pairs": reports }))
 }
 
 /// An error gives no score: the machine or a setting is at fault.
