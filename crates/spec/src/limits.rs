@@ -171,6 +171,8 @@ pub const CLOCK_SCALE_MAX: u32 = 10;
 /// The shortest time that an engine has to start. It may read a hundred megabytes from a cold disk,
 /// however fast it must reply later.
 pub const HANDSHAKE_TIMEOUT_MIN: Span = Span::seconds(5);
+/// An engine has thirty reply timeouts to load its net, up to this time. TensorRT takes minutes to build a plan.
+pub const LOAD_TIMEOUT_MAX: Span = Span::seconds(300);
 /// Pairs that one process of a chess engine plays. This bounds the effect of an engine that changes with age, such as by a
 /// leak of memory.
 pub const WARM_PAIRS_MAX: u32 = 20;

@@ -22,6 +22,9 @@ use crate::launcher;
 
 /// Shortest timeout for a reply before the first game.
 const HANDSHAKE_TIMEOUT_MIN: Duration = Duration::from_millis(limits::HANDSHAKE_TIMEOUT_MIN.0);
+/// The time to load a net, in reply timeouts and at most.
+const LOAD_REPLY_TIMEOUTS: u32 = 30;
+const LOAD_TIMEOUT_MAX: Duration = Duration::from_millis(limits::LOAD_TIMEOUT_MAX.0);
 /// A silent engine is looked at this often: its pipe stays open when a child of its own holds it.
 const LIVENESS_POLL: Duration = Duration::from_millis(50);
 /// An engine that closed its pipe gets this long to end, so that the cause can be named.
@@ -97,10 +100,17 @@ impl Pipes {
         })
     }
 
+    /// The time for the first words of an engine that loads its files later.
+    #[must_use]
+    pub fn greeting_patience(&self) -> Duration {
+        self.patience.max(HANDSHAKE_TIMEOUT_MIN)
+    }
+
     /// The time that a reply may take before the first game, while the engine loads its files.
     #[must_use]
     pub fn first_patience(&self) -> Duration {
-        self.patience.max(HANDSHAKE_TIMEOUT_MIN)
+        let loading = self.patience.saturating_mul(LOAD_REPLY_TIMEOUTS).min(LOAD_TIMEOUT_MAX);
+        loading.max(self.greeting_patience())
     }
 
     /// Sends the first words of a protocol, and reads lines until `accept` returns a value.
@@ -111,11 +121,12 @@ impl Pipes {
         &mut self,
         words: &str,
         awaited: &'static str,
+        patience: Duration,
         mut accept: impl FnMut(&Line) -> Option<T>,
     ) -> Result<T, Fault> {
         let mut refusal = None;
         let outcome = self.send(words).and_then(|()| {
-            self.await_line(awaited, self.first_patience(), |line| {
+            self.await_line(awaited, patience, |line| {
                 refusal =
                     refusal.take().or_else(|| launcher::refusal(&line.text).map(str::to_owned));
                 accept(line)

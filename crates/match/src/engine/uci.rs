@@ -45,7 +45,7 @@ pub(super) fn shake_hands(
 fn await_uciok(pipes: &mut Pipes) -> Result<Vec<Announced>, Fault> {
     let mut announced = Vec::new();
     let mut said = None;
-    let outcome = pipes.greet("uci", "uciok", |line| {
+    let outcome = pipes.greet("uci", "uciok", pipes.greeting_patience(), |line| {
         if announced.len() < option::ANNOUNCED_MAX {
             announced.extend(Announced::parse(&line.text));
         }

@@ -78,7 +78,9 @@ impl XBoard {
     /// Reads and answers the engine's features.
     fn negotiate(&mut self, pipes: &mut Pipes) -> Result<(), Fault> {
         let mut answers =
-            pipes.greet("xboard\nprotover 2", "feature", |line| self.note(&line.text))?;
+            pipes.greet("xboard\nprotover 2", "feature", pipes.greeting_patience(), |line| {
+                self.note(&line.text)
+            })?;
         let begun = now();
         loop {
             answers.iter().try_for_each(|answer| pipes.send(answer))?;

@@ -38,7 +38,9 @@ impl Player {
         })?;
         let mut pipes = Pipes::start(&group, name, argv, patience, logs_dialogue)?;
         let _version =
-            pipes.greet("1 protocol_version", "a reply in GTP", |line| reply_to(1, &line.text))?;
+            pipes.greet("1 protocol_version", "reply in GTP", pipes.first_patience(), |line| {
+                reply_to(1, &line.text)
+            })?;
         Ok(Self { pipes, asked: 1, has_moved: false, _group: group })
     }
 
@@ -93,7 +95,7 @@ impl Player {
         let patience =
             if self.has_moved { self.pipes.patience } else { self.pipes.first_patience() };
         self.has_moved |= command.starts_with("genmove");
-        self.pipes.await_line("a reply", patience, |line| reply_to(self.asked, &line.text))
+        self.pipes.await_line("reply", patience, |line| reply_to(self.asked, &line.text))
     }
 
     /// Sends a command that the engine must accept.
