@@ -4,7 +4,7 @@
 
 use ringrift_wire::run::RunStatus;
 
-const PHRASES: [(&str, &str); 15] = [
+const PHRASES: [(&str, &str); 17] = [
     ("submit it anew with a larger --memory-mib", "raise resources.memory"),
     (
         "Correct the run, and submit it with --again or under another id",
@@ -14,6 +14,8 @@ const PHRASES: [(&str, &str); 15] = [
     ("raise --reply-timeout", "raise play.replyTimeoutSeconds"),
     ("a longer --reply-timeout", "a longer play.replyTimeoutSeconds"),
     ("--reply-timeout allows more", "play.replyTimeoutSeconds allows more"),
+    (" gate.play.reply_timeout_seconds", " gate.play.replyTimeoutSeconds"),
+    (" gate.play.time_margin_ms", " gate.play.timeMarginMilliseconds"),
     ("raise --plies-max", "raise play.pliesMax"),
     ("use --variant chess960", "set play.variant to Chess960"),
     ("leave out --players", "leave out play.players"),

@@ -4,6 +4,7 @@
 //! newest games, and writes the model g7. The gauntlet `hex.g7.gate` tests g7 against the champion. If it passes, it is the
 //! champion from that log entry on. [`crate::plan::training`] decides these steps.
 
+mod advice;
 mod divergence;
 mod games;
 mod league;
@@ -21,6 +22,7 @@ use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
+pub(crate) use advice::for_training;
 pub use league::{League, Opponent};
 pub use metrics::Metrics;
 pub use ratings::ChampionRatings;

@@ -34,7 +34,7 @@ use crate::run::{Run, RunSpec};
 use crate::time::Moment;
 use crate::training::{
     Generation, Initial, Model, Order, Stage, Training, TrainingChange, TrainingState,
-    TrainingStep, decimal,
+    TrainingStep, decimal, for_training,
 };
 
 /// All that the planner sees.
@@ -282,7 +282,7 @@ impl Planner<'_> {
             Child::Due if stage == Stage::Play && !self.is_queued(generation - 1) => Ruling::Busy,
             Child::Due | Child::Failed => Ruling::Begin(generation, stage),
             Child::Busy => Ruling::Busy,
-            Child::Wait(sentence) => Ruling::Stuck(sentence),
+            Child::Wait(sentence) => Ruling::Stuck(for_training(sentence)),
             Child::Done(result) => return Ok(result),
         })
     }

@@ -11,7 +11,7 @@ use crate::queue::pool;
 use crate::run::Run;
 use crate::run::tasks::in_one_line;
 use crate::time::Moment;
-use crate::training::{Finding, Stage, Training};
+use crate::training::{Finding, Stage, Training, for_training};
 
 /// So many equal pairs are hardly chance between models of a similar strength.
 const EQUAL_PAIRS_MIN: usize = 10;
@@ -34,7 +34,7 @@ impl Machine {
         ];
         let of_runs =
             active.flat_map(|run| [self.failing_attempt(run), self.hang(training, run, now)]);
-        own.into_iter().chain(of_runs).flatten().collect()
+        own.into_iter().chain(of_runs).flatten().map(for_training).collect()
     }
 
     /// It has no times, since watchers print each new text.
