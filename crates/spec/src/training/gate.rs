@@ -66,7 +66,18 @@ pub struct Baseline {
     pub limit: Option<Limit>,
 }
 
+/// Whether a word stands for a model, or for a file in it.
+fn names_model(word: &str) -> bool {
+    word.strip_prefix(MODEL).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+}
+
 impl GateSpec {
+    /// Whether its contestants name a file within their model.
+    pub(crate) fn names_file_of_model(&self) -> bool {
+        let Contestant { argv, options, .. } = &self.contestant;
+        argv.iter().chain(options.values()).any(|word| word != MODEL && names_model(word))
+    }
+
     /// A model as a contestant.
     #[must_use]
     pub fn model(&self, name: String, model: BlobId) -> Contestant {
@@ -93,7 +104,9 @@ impl GateSpec {
     fn filled(&self, name: String, model: &str) -> Contestant {
         let mut contestant = Contestant { name, ..self.contestant.clone() };
         let words = contestant.argv.iter_mut().chain(contestant.options.values_mut());
-        words.filter(|word| *word == MODEL).for_each(|word| *word = model.into());
+        for word in words.filter(|word| names_model(word)) {
+            word.replace_range(..MODEL.len(), model);
+        }
         contestant
     }
 
@@ -152,9 +165,13 @@ impl GateSpec {
     pub(crate) fn validate(&self, baselines: &[Baseline]) -> Checked {
         let Contestant { argv, options, .. } = &self.contestant;
         refuse_if(
-            !argv.iter().chain(options.values()).any(|word| word == MODEL),
+            !argv.iter().chain(options.values()).any(|word| names_model(word)),
             "gate.argv",
-            || format!("must have the word {MODEL}, or an option must have it as its value"),
+            || {
+                format!(
+                    "must have the word {MODEL} or {MODEL}/FILE, or an option must have it as its value"
+                )
+            },
         )?;
         at_most("rating.baselines", "entries", baselines.len(), BASELINES_MAX)?;
         for (at, baseline) in baselines.iter().enumerate() {

@@ -246,8 +246,8 @@ pub struct Gate {
     /// Added to `play.labels`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub labels: BTreeMap<String, String>,
-    /// The arguments of each contestant. The argument `{model}` becomes the file of its model; by default
-    /// that is the only one.
+    /// The arguments of each contestant. The argument `{model}` becomes the path of its model, and `{model}/FILE` that
+    /// of a file in it. By default `{model}` is the only one.
     #[serde(default = "model_alone")]
     pub argv: Vec<String>,
     /// The options of each contestant. The value `{model}` becomes that file too.

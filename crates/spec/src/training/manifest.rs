@@ -371,8 +371,8 @@ pub struct Gate {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(transform = without_null)]
     pub mode: Option<GateMode>,
-    /// The arguments of each contestant. The argument `{model}` becomes the file of its model; by default
-    /// that is the only one.
+    /// The arguments of each contestant. The argument `{model}` becomes the path of its model, and `{model}/FILE` that
+    /// of a file in it. By default `{model}` is the only one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "command")]
     pub command: Option<Vec<String>>,

@@ -9,7 +9,7 @@ use utoipa::ToSchema;
 use crate::check::{Checked, SpecError, at_most, refuse_if, within};
 use crate::data::placement::Placement;
 use crate::data::{BlobId, DataWord};
-use crate::format::{FORMAT_10, FORMAT_11, FORMAT_WITH_TRAINING, newest, since};
+use crate::format::{FORMAT_10, FORMAT_11, FORMAT_12, FORMAT_WITH_TRAINING, newest, since};
 use crate::gauntlet::stored::GauntletSpec;
 use crate::id::RunId;
 use crate::job::stored::JobSpec;
@@ -469,6 +469,7 @@ impl TrainingSpec {
             since(FORMAT_10, self.jobs().any(|(_, job)| job.task.persistent)),
             since(FORMAT_11, fork.is_some() || league.is_some()),
             since(FORMAT_11, on_divergence.is_some() || candidate.is_some()),
+            since(FORMAT_12, gate.as_ref().is_some_and(GateSpec::names_file_of_model)),
         ])
     }
 }
