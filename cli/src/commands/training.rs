@@ -5,13 +5,14 @@ mod compare;
 mod curves;
 mod manifest;
 mod metrics;
+mod model;
 mod python;
 mod source;
 mod start;
 mod update;
 mod view;
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::ExitCode;
 
 use ringrift_client::Client;
@@ -24,7 +25,6 @@ use ringrift_wire::training::{
 use super::wait::EXIT_RUN_FAILED;
 use crate::output::follow::follow;
 use crate::output::{self, Failure, print};
-use crate::transfer;
 
 /// Generations that a watcher asks for: more than get their verdict between two looks.
 const WATCHED: usize = 80;
@@ -79,6 +79,9 @@ pub(crate) enum Training {
         /// A file, a directory or a digest.
         #[arg(value_name = "PATH")]
         model: PathBuf,
+        /// Its trainer's state, from which training continues if it passes.
+        #[arg(long, value_name = "PATH")]
+        state: Option<PathBuf>,
     },
     /// List the Trainings.
     Ls,
@@ -97,19 +100,7 @@ pub(crate) enum Training {
         id: RunId,
     },
     /// Print the digest of the champion, or of another model, or download it.
-    Model {
-        /// The Training.
-        id: RunId,
-        /// The model, such as `g12`.
-        #[arg(value_parser = generation)]
-        model: Option<u32>,
-        /// Print the shards that it was trained on instead: digest, generation, index, player.
-        #[arg(long)]
-        shards: bool,
-        /// Download it as this file or directory, which must not exist yet.
-        #[arg(short, long, value_name = "PATH", conflicts_with = "shards")]
-        output: Option<PathBuf>,
-    },
+    Model(model::ModelFlags),
     /// List all champions and all changes of the spec.
     ///
     /// --json prints the champions; the changes are the `revisions` of `show --json`.
@@ -224,9 +215,7 @@ pub(crate) async fn run(
             return print(json, &status(client, &id, last).await?, view::show);
         }
         Training::Watch { id } => return watch(client, &id, json).await,
-        Training::Model { id, model, shards, output } => {
-            return show_model(client, &id, model, shards, output, json).await;
-        }
+        Training::Model(flags) => return model::run(client, flags, json).await,
         Training::History { id } => {
             let status = status(client, &id, 0).await?;
             return print(json, &status.history, |_| view::history(&status));
@@ -245,7 +234,9 @@ pub(crate) async fn run(
         Training::Retrain { id, from, reason, drop_games } => {
             (id, TrainingAction::Retrain { model: from, reason, drop_games })
         }
-        Training::Enter { id, model } => (id.clone(), entry(client, &id, &model).await?),
+        Training::Enter { id, model, state } => {
+            (id.clone(), entry(client, &id, model, state).await?)
+        }
         Training::Drop { id, model } => (id, TrainingAction::Drop { model }),
         Training::Pause { id } => (id, TrainingAction::Pause {}),
         Training::Resume { id, generations } => (id, TrainingAction::Resume { generations }),
@@ -260,16 +251,27 @@ pub(crate) async fn run(
     print(json, &order(client, &id, &action).await?, view::summary)
 }
 
-async fn entry(client: &Client, id: &RunId, model: &Path) -> Result<TrainingAction, Failure> {
+async fn entry(
+    client: &Client,
+    id: &RunId,
+    model: PathBuf,
+    state: Option<PathBuf>,
+) -> Result<TrainingAction, Failure> {
     let generations = status(client, id, usize::MAX).await?.generations;
-    let digest = start::put(client, model).await?.to_string();
+    let spec = spec(client, id, None).await?;
+    if state.is_some() && !spec.train.state {
+        return Err(Failure::usage(format!("--state needs train.state, which {id} does not set")));
+    }
+    let paths = Vec::from_iter(state.iter().chain([&model]));
+    let mut digests = start::import(client, &paths, &spec).await?;
+    let digest = digests.pop().unwrap_or_default();
     if let Some(known) = generations.iter().find(|it| it.model.as_ref() == Some(&digest)) {
         return Err(Failure::failed(format!(
             "{id} has this model already, as g{}",
             known.generation
         )));
     }
-    let patch = Some(serde_json::json!({ "candidate": digest }));
+    let patch = Some(serde_json::json!({ "candidate": digest, "candidate_state": digests.pop() }));
     Ok(TrainingAction::Update(Box::new(TrainingUpdate { patch, ..TrainingUpdate::default() })))
 }
 
@@ -317,37 +319,6 @@ async fn watch(client: &Client, id: &RunId, json: bool) -> Result<ExitCode, Fail
     let status = ended.await?;
     print(json, &status, view::heading)?;
     Ok(ExitCode::from(status.summary.diverged.map_or(0, |_| EXIT_RUN_FAILED)))
-}
-
-async fn show_model(
-    client: &Client,
-    id: &RunId,
-    model: Option<u32>,
-    shards: bool,
-    into: Option<PathBuf>,
-    json: bool,
-) -> Result<ExitCode, Failure> {
-    let status = status(client, id, usize::MAX).await?;
-    let wanted = model.or(status.summary.champion);
-    let found =
-        status.generations.iter().find(|it| Some(it.generation) == wanted && it.model.is_some());
-    let found = found.ok_or_else(|| {
-        Failure::failed(format!(
-            "{id} has no such model; `ringrift training show {id}` lists its models"
-        ))
-    })?;
-    if let Some((path, digest)) = into.zip(found.model.as_deref()) {
-        transfer::get(client, digest.parse().map_err(Failure::failed)?, &path).await?;
-    }
-    if !shards {
-        return print(json, found, |it| output::line(it.model.as_deref().unwrap_or_default()));
-    }
-    let manifest = found
-        .manifest
-        .as_ref()
-        .ok_or_else(|| Failure::failed("the first model was not trained here".to_owned()))?;
-    let text = client.get_text(&format!("/data/{manifest}/content")).await?;
-    print(json, &Vec::from_iter(text.lines()), |_| output::data(text.as_bytes()))
 }
 
 /// Without a model, it is the newest champion that is older than the present one.

@@ -247,15 +247,8 @@ pub struct Model {
 
 impl Model {
     /// One that was not trained here.
-    pub(crate) const fn given(digest: BlobId) -> Self {
-        Self {
-            digest,
-            loss_ppm: None,
-            holdout_loss_ppm: None,
-            cost: Span(0),
-            state: None,
-            curves: None,
-        }
+    pub(crate) const fn given(digest: BlobId, state: Option<BlobId>) -> Self {
+        Self { digest, loss_ppm: None, holdout_loss_ppm: None, cost: Span(0), state, curves: None }
     }
 }
 

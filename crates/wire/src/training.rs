@@ -220,6 +220,9 @@ pub struct GenerationStatus {
     pub manifest: Option<String>,
     /// The digest of its model.
     pub model: Option<String>,
+    /// The digest of its trainer's state.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub trainer_state: Option<String>,
     /// The loss that its trainer reported, if it is finite.
     pub loss: Option<f64>,
     /// The loss on positions that it has not learnt from.

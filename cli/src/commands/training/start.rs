@@ -45,6 +45,9 @@ pub(crate) struct NewTraining {
     /// Begin with this model: a file, a directory or a digest.
     #[arg(long, value_name = "PATH")]
     model: Option<PathBuf>,
+    /// The trainer's state that belongs to --model, such as its optimizer.
+    #[arg(long, value_name = "PATH", requires = "model")]
+    state: Option<PathBuf>,
     /// Begin with these games in the replay buffer. Each file, directory or digest is one shard, as
     /// self-play writes it.
     #[arg(long, value_name = "PATH", num_args = 1..)]
@@ -91,7 +94,11 @@ impl NewTraining {
             return self.flags.read(client, self.path().unwrap_or(Path::new("-")), None).await;
         };
         let TrainingSummary { training_id, queue, .. } = status(client, forked, 0).await?.summary;
-        let mut spec = TrainingSpec { candidate: None, ..spec(client, forked, None).await? };
+        let mut spec = TrainingSpec {
+            candidate: None,
+            candidate_state: None,
+            ..spec(client, forked, None).await?
+        };
         self.flags.apply(client, &mut spec, Path::new("")).await?;
         Ok(TrainingFile {
             declared: spec.clone(),
@@ -127,14 +134,16 @@ impl NewTraining {
             read.start.training_id = id.to_string();
         }
         read.start.spec.seed = self.seed.unwrap_or(read.start.spec.seed);
-        let paths = Vec::from_iter(self.games.iter().chain(&self.model));
+        let paths = Vec::from_iter(self.games.iter().chain(&self.model).chain(&self.state));
         let mut games = import(client, &paths, &read.start.spec).await?;
+        let state = games.pop_if(|_| self.state.is_some());
         let model = games.pop_if(|_| self.model.is_some());
         for initial in [&mut read.start.spec.initial, &mut read.declared.initial] {
             self.fork_into(initial, &read.start.training_id)?;
             if model.is_some() {
                 initial.program = None;
                 initial.model = model.clone();
+                initial.state = state.clone();
             }
             if !games.is_empty() {
                 initial.games = games.clone();
@@ -155,7 +164,7 @@ impl NewTraining {
 }
 
 /// Uploads models and shards, and returns their digests. The blobs of `spec` stay meanwhile.
-async fn import(
+pub(super) async fn import(
     client: &Client,
     paths: &[&PathBuf],
     spec: &TrainingSpec,
@@ -181,7 +190,7 @@ async fn import(
     }
 }
 
-pub(super) async fn put(client: &Client, path: &Path) -> Result<BlobId, Failure> {
+async fn put(client: &Client, path: &Path) -> Result<BlobId, Failure> {
     if let Ok(digest) = path.to_string_lossy().parse() {
         return Ok(digest);
     }

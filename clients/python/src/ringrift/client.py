@@ -462,6 +462,7 @@ class Client:
         training_id: Optional[str] = None,
         settings: Optional[Mapping[str, Any]] = None,
         model: Union[str, os.PathLike[str], None] = None,
+        state: Union[str, os.PathLike[str], None] = None,
         games: Iterable[Union[str, os.PathLike[str]]] = (),
         upload: Union[str, os.PathLike[str], None] = None,
     ) -> TrainingRun:
@@ -470,7 +471,7 @@ class Client:
         For programs in other languages, `loop` is a dict with `training_id` and `spec`.
 
         - `training_id`: replaces its name; `settings`: changes, as for `TrainingRun.update`.
-        - `model`: the path or digest of the first model; `games`: those of existing shards.
+        - `model`: the path or digest of the first model; `state`: of its trainer's state; `games`: those of existing shards.
         - `upload`: the project's directory, if the file lies in a subdirectory of it.
         """
         if isinstance(games, (int, str, os.PathLike)):
@@ -480,7 +481,7 @@ class Client:
         declared = request["spec"]
         patch = patch_of(declared, settings or {})
         request.update(training_id=training.training_id, spec=merged(declared, patch))
-        training._declare(submission.start(self._agents, request, model, games), declared, patch)
+        training._declare(submission.start(self._agents, request, model, state, games), declared, patch)
         return training
 
     def training(self, training_id: str) -> TrainingRun:

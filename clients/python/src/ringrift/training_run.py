@@ -69,17 +69,26 @@ class TrainingRun:
 
     def model(self, generation: int | str | None = None) -> str:
         """The digest of a model, by default the champion."""
+        return str(self._with_model(generation)["model"])
+
+    def _with_model(self, generation: int | str | None) -> Any:
         status = self.status()
         number = status.get("champion") if generation is None else number_of(generation)
         for row in status["generations"]:
             if row["generation"] == number and row.get("model"):
-                return str(row["model"])
+                return row
         name = "champion yet" if number is None else f"model g{number}"
         raise RingRiftError("NOT_FOUND", f"{self.training_id} has no {name}")
 
-    def download(self, path: str | os.PathLike[str], generation: int | str | None = None) -> Path:
-        """Writes a model, by default the champion, to `path`, which must not exist yet."""
-        return blobs.download(self._agents, self.model(generation), path)
+    def download(
+        self, path: str | os.PathLike[str], generation: int | str | None = None, *, state: bool = False
+    ) -> Path:
+        """Writes a model, by default the champion, to `path`, which must not exist yet. `state`: its trainer's."""
+        row = self._with_model(generation)
+        digest = row.get("trainer_state" if state else "model")
+        if digest is None:
+            raise RingRiftError("NOT_FOUND", f"g{row['generation']} of {self.training_id} has no trainer's state")
+        return blobs.download(self._agents, digest, path)
 
     def update(
         self,
@@ -108,9 +117,10 @@ class TrainingRun:
         """Continues from an earlier model, without the games of diverged ones. `drop_games`: of all newer ones."""
         self._order("retrain", model=number_of(generation), reason=reason, drop_games=drop_games or None)
 
-    def enter(self, model: str | os.PathLike[str]) -> None:
-        """Enters an outside model, by its path or digest, in place of the next candidate that would be trained."""
-        blobs.run_cli(self._agents, "training", "enter", "--", self.training_id, os.fspath(model))
+    def enter(self, model: str | os.PathLike[str], *, state: str | os.PathLike[str] | None = None) -> None:
+        """Enters an outside model and its trainer's state, by paths or digests, in place of the next candidate."""
+        flags = [] if state is None else [f"--state={os.fspath(state)}"]
+        blobs.run_cli(self._agents, "training", "enter", *flags, "--", self.training_id, os.fspath(model))
 
     def fork(
         self,
@@ -127,6 +137,7 @@ class TrainingRun:
         `init` writes its first model.
         """
         spec: dict[str, Any] = {**self.spec(), "candidate": None}
+        spec.pop("candidate_state", None)
         if code is not None:
             spec = uploaded(self._agents, code, root_of(spec, code))["spec"]
         if init and "program" not in spec["initial"]:

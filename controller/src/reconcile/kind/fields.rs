@@ -39,7 +39,6 @@ const OMITTED: [(&str, &[&str]); 5] = [
             "gate.play.labels",
             "initial.program.labels",
             "initial.program.parallelism",
-            "initial.program.state",
             "play.state",
         ],
     ),

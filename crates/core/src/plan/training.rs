@@ -228,7 +228,7 @@ impl Planner<'_> {
 
     fn first_model(&self) -> Ruling {
         let given = match self.training.spec.initial {
-            Initial::Model(digest) => Some(Model::given(digest)),
+            Initial::Model(digest) => Some(Model::given(digest, self.training.spec.initial_state)),
             Initial::Forked => self.training.generation(0).and_then(|it| it.model),
             Initial::Program(_) => None,
         };
@@ -375,9 +375,9 @@ impl Planner<'_> {
             return Some(self.verdict(number, champion));
         }
         if generation.lesson.is_none()
-            && let Some(digest) = self.training.entrant()
+            && let Some(entrant) = self.training.entrant()
         {
-            return Some(Ruling::Go(number, TrainingStep::Trained(Model::given(digest).into())));
+            return Some(Ruling::Go(number, TrainingStep::Trained(entrant.into())));
         }
         if let (Order::Free(trigger), None) = (spec.order, generation.lesson) {
             let games =

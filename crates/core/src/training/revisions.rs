@@ -11,9 +11,8 @@ use alloc::vec::Vec;
 use ringrift_spec::program::workspace::Workspace;
 use serde::{Deserialize, Serialize};
 
-use super::{Initial, Order, Stage, Training, TrainingSpec};
+use super::{Initial, Model, Order, Stage, Training, TrainingSpec};
 use crate::check::{Checked, refuse_if, within};
-use crate::data::BlobId;
 use crate::id::CallerName;
 use crate::limits;
 use crate::run::{JobSpec, Run, RunSpec};
@@ -144,12 +143,16 @@ impl Training {
     }
 
     /// The oldest outside model that has not been a candidate yet. A revision without one withdraws those before it.
-    pub(crate) fn entrant(&self) -> Option<BlobId> {
-        let mut given =
-            Vec::from_iter((0..=self.revision()).rev().map_while(|it| self.spec_at(it).candidate));
-        given.dedup();
-        given.into_iter().rfind(|digest| {
-            self.generations.iter().all(|it| it.model.is_none_or(|model| model.digest != *digest))
+    pub(crate) fn entrant(&self) -> Option<Model> {
+        let of_revision = |revision| {
+            let spec = self.spec_at(revision);
+            Some(Model::given(spec.candidate?, spec.candidate_state))
+        };
+        let mut given = Vec::from_iter((0..=self.revision()).rev().map_while(of_revision));
+        given.dedup_by_key(|model| model.digest);
+        given.into_iter().rfind(|entrant| {
+            let is_other = |model: Model| model.digest != entrant.digest;
+            self.generations.iter().all(|generation| generation.model.is_none_or(is_other))
         })
     }
 

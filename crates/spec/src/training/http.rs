@@ -100,6 +100,9 @@ pub struct TrainingSpec {
     /// The digest of an outside model. It is tested once, in place of the next model that would be trained.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub candidate: Option<String>,
+    /// The digest of the trainer's state that belongs to `candidate`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub candidate_state: Option<String>,
 }
 
 impl TrainingSpec {
@@ -148,6 +151,9 @@ pub struct InitialModel {
     /// The digest of a file or directory from `ringrift data put`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub model: Option<String>,
+    /// The digest of the trainer's state that belongs to `model`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub state: Option<String>,
     /// The digests of existing shards, oldest first, at most 50,000. They leave the replay buffer as generation 0.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub games: Vec<String>,

@@ -122,6 +122,10 @@ pub struct TrainingSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 71), regex(pattern = r"^blake3:[0-9a-f]{64}$"))]
     pub candidate: Option<String>,
+    /// The digest of the trainer's state that belongs to `candidate`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 71), regex(pattern = r"^blake3:[0-9a-f]{64}$"))]
+    pub candidate_state: Option<String>,
     /// How tasks are interrupted.
     #[serde(flatten)]
     pub interruption: Interruption,
@@ -192,6 +196,10 @@ pub struct Initial {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 71), regex(pattern = r"^blake3:[0-9a-f]{64}$"))]
     pub model: Option<String>,
+    /// The digest of the trainer's state that belongs to `model`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 71), regex(pattern = r"^blake3:[0-9a-f]{64}$"))]
+    pub state: Option<String>,
     /// The digests of existing shards, with which the replay buffer begins.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(

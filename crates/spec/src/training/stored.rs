@@ -29,6 +29,10 @@ const OPPONENTS_MAX: usize = 8;
 /// More would be a slip of the finger, and the cube of it still fits into 128 bits.
 const POSITIONS_MAX: u64 = 1 << 40;
 
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
+}
+
 /// The spec of a Training. Its Jobs are patterns: each run gets its own number of tasks and its variables.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -94,6 +98,12 @@ pub struct TrainingSpec {
     /// An outside model that takes the place of one trained candidate.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub candidate: Option<BlobId>,
+    /// The trainer's state that belongs to [`Initial::Model`].
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub initial_state: Option<BlobId>,
+    /// The trainer's state that belongs to `candidate`.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub candidate_state: Option<BlobId>,
 }
 
 /// A generation of another Training.
@@ -311,7 +321,8 @@ impl TrainingSpec {
 
     /// The same under one rule for their placement.
     pub fn data_words_by(&self, placement: Placement) -> Result<BTreeSet<DataWord>, String> {
-        let mut words = BTreeSet::from_iter(self.candidate.map(DataWord::Input));
+        let given = [self.candidate, self.candidate_state, self.initial_state];
+        let mut words = BTreeSet::from_iter(given.into_iter().flatten().map(DataWord::Input));
         if let Initial::Model(model) = self.initial {
             words.insert(DataWord::Input(model));
         }
@@ -319,6 +330,23 @@ impl TrainingSpec {
             words.extend(pattern.data_words_by(placement)?);
         }
         Ok(words)
+    }
+
+    fn validate_states(&self) -> Checked {
+        for (field, state, model, has_model) in [
+            (
+                "initial.state",
+                self.initial_state,
+                "initial.model",
+                matches!(self.initial, Initial::Model(_)),
+            ),
+            ("candidate_state", self.candidate_state, "candidate", self.candidate.is_some()),
+        ] {
+            refuse_if(state.is_some() && !(has_model && self.has_state), field, || {
+                format!("needs {model}, and train.state set to true")
+            })?;
+        }
+        Ok(())
     }
 
     fn validate_matches(&self) -> Checked {
@@ -382,6 +410,7 @@ impl TrainingSpec {
             at_most("initial.games", "shards", shards.len(), limits::WINDOW_SHARDS_MAX)?;
             within("initial.positions", positions.unwrap_or(1), 1..=POSITIONS_MAX)?;
         }
+        self.validate_states()?;
         within("generation.games_per_shard", self.games_per_shard, 1..=u32::MAX)?;
         let most =
             limits::OUTPUTS_MAX / limits::GENERATIONS_RECENT.saturating_add(self.order.ahead());
@@ -445,6 +474,8 @@ impl TrainingSpec {
             league,
             on_divergence,
             candidate,
+            initial_state,
+            candidate_state,
         } = self;
         let of_gate = |GateSpec { contestant: _, play: _, stop: _, mode }: &GateSpec| match mode {
             GateMode::Better => FORMAT_WITH_TRAINING,
@@ -470,6 +501,8 @@ impl TrainingSpec {
             since(FORMAT_11, fork.is_some() || league.is_some()),
             since(FORMAT_11, on_divergence.is_some() || candidate.is_some()),
             since(FORMAT_12, gate.as_ref().is_some_and(GateSpec::names_file_of_model)),
+            since(FORMAT_12, initial_state.is_some()),
+            since(FORMAT_12, candidate_state.is_some()),
         ])
     }
 }

@@ -60,13 +60,17 @@ def request_in(file: AnyPath, upload: Path | None) -> bytes:
     return ended.stdout
 
 
-def start(agents: Agents, request: dict[str, Any], model: AnyPath | None, games: Iterable[AnyPath]) -> Any:
+def start(
+    agents: Agents, request: dict[str, Any], model: AnyPath | None, state: AnyPath | None, games: Iterable[AnyPath]
+) -> Any:
     """Returns the Training's summary."""
     if model is None and not request["spec"].get("initial"):
         raise invalid("model", "must be given, or a function with @loop.init must write the first one")
     flags = [f"--games={os.fspath(shard)}" for shard in games]
     if model is not None:
         flags.append(f"--model={os.fspath(model)}")
+    if state is not None:
+        flags.append(f"--state={os.fspath(state)}")
     if not flags:
         return agents.post("/trainings", request)
     # The command line stores directories, and keeps thousands of shards alive until the Training refers to them.

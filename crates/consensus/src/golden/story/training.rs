@@ -51,6 +51,8 @@ fn start() -> TrainingChange {
         league: None,
         on_divergence: None,
         candidate: None,
+        candidate_state: None,
+        initial_state: None,
     };
     TrainingChange::Start { queue: Default::default(), spec: Box::new(spec), owner: None }
 }

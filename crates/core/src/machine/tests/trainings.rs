@@ -79,6 +79,8 @@ fn spec(order: Order, generations: u32) -> TrainingSpec {
         league: None,
         on_divergence: None,
         candidate: None,
+        candidate_state: None,
+        initial_state: None,
     }
 }
 
@@ -163,6 +165,7 @@ impl Loop {
 
     /// Puts a fork with this spec in the place of the Training. It gets there by a plain fork.
     fn replace_by_fork(&mut self, spec: TrainingSpec) {
+        self.until(|training| training.champion().is_some());
         let forked = TrainingSpec { initial: Initial::Forked, ..self.training().spec.clone() };
         for (from, to, mut spec) in [("t", "u", forked), ("u", "t", spec)] {
             let plain = ForkPoint { training: id(), generation: None };

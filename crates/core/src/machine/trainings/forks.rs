@@ -48,7 +48,7 @@ impl Machine {
                 return Err(refuse(format!("is g{number}, which has diverged")));
             }
             Some(Model { digest, state, .. }) if is_kept(digest) => {
-                Some(Model { state: state.filter(|it| is_kept(*it)), ..Model::given(digest) })
+                Some(Model::given(digest, state.filter(|it| is_kept(*it))))
             }
             _ => return Err(refuse(format!("is g{number}, of which {training} has no model"))),
         };

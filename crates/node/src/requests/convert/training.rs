@@ -216,6 +216,7 @@ fn generation(
         window: lesson.map(|it| it.positions),
         manifest: lesson.map(|it| it.manifest.to_string()),
         model: model.map(|it| it.digest.to_string()),
+        trainer_state: model.and_then(|it| it.state).map(String::from),
         loss,
         holdout_loss,
         revisions: stage_revisions(*revisions),

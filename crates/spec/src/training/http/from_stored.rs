@@ -48,6 +48,8 @@ pub fn spec(spec: &TrainingSpec) -> http::TrainingSpec {
         ref league,
         on_divergence,
         candidate,
+        initial_state: _,
+        candidate_state,
     } = *spec;
     let shared = &play.task;
     let priority = play.priority;
@@ -89,6 +91,7 @@ pub fn spec(spec: &TrainingSpec) -> http::TrainingSpec {
         react,
         league: league.clone(),
         candidate: candidate.map(String::from),
+        candidate_state: candidate_state.map(String::from),
     }
 }
 
@@ -108,7 +111,14 @@ pub fn initial(spec: &TrainingSpec) -> http::InitialModel {
         .fork
         .as_ref()
         .map(|it| http::Fork { training: it.training.to_string(), generation: it.generation });
-    http::InitialModel { program, model, games: Vec::new(), positions: None, fork }
+    http::InitialModel {
+        program,
+        model,
+        state: spec.initial_state.map(String::from),
+        games: Vec::new(),
+        positions: None,
+        fork,
+    }
 }
 
 /// The order, the lag and the conditions.

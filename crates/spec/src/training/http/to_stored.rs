@@ -57,6 +57,7 @@ pub fn spec(
         react,
         league,
         candidate,
+        candidate_state,
     } = given.clone();
     let [usual, urgent] = priorities(&given);
     let job = |field, program: &_, priority| role(parsers, field, program, &given, priority);
@@ -87,6 +88,8 @@ pub fn spec(
         league,
         on_divergence,
         candidate: candidate.map(|it| digest("candidate", &it)).transpose()?,
+        initial_state: initial.state.as_ref().map(|it| digest("initial.state", it)).transpose()?,
+        candidate_state: candidate_state.map(|it| digest("candidate_state", &it)).transpose()?,
     };
     spec.validate().map(|()| spec).map_err(|error| error.rename(as_given))
 }
@@ -118,7 +121,7 @@ fn settings_text(settings: &BTreeMap<String, Value>) -> Result<String, SpecError
 }
 
 fn first_model(
-    http::InitialModel { program, model, games: _, positions: _, fork }: &http::InitialModel,
+    http::InitialModel { program, model, fork, .. }: &http::InitialModel,
     job: impl FnOnce(&http::Program) -> Result<JobSpec, SpecError>,
 ) -> Result<Initial, SpecError> {
     match (program, model) {

@@ -40,6 +40,7 @@ impl TrainingSpec {
             react,
             league,
             candidate,
+            candidate_state,
         } = spec;
         Self {
             exact_settings: super::settings::exact(&settings),
@@ -73,6 +74,7 @@ impl TrainingSpec {
             react: Some(react.into()),
             league: league.map(League::from),
             candidate,
+            candidate_state,
             interruption: Interruption::new(on_disconnect, grace_seconds),
             delete_champion: None,
             control,
@@ -89,7 +91,7 @@ impl From<http::When> for When {
 
 impl From<http::InitialModel> for Initial {
     fn from(
-        http::InitialModel { program, model, games, positions, fork }: http::InitialModel,
+        http::InitialModel { program, model, state, games, positions, fork }: http::InitialModel,
     ) -> Self {
         let program = program.map(Program::from).map(|it| {
             (Some(it.command), it.env, it.persistent, it.max_attempts, it.task_timeout_seconds)
@@ -104,6 +106,7 @@ impl From<http::InitialModel> for Initial {
             max_attempts,
             task_timeout_seconds,
             model,
+            state,
             games,
             positions,
             fork,

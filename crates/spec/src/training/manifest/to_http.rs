@@ -45,6 +45,7 @@ impl TrainingSpec {
             react,
             league,
             candidate,
+            candidate_state,
             interruption,
             delete_champion,
             control,
@@ -87,6 +88,7 @@ impl TrainingSpec {
             react: react.map(React::into_http).unwrap_or_default(),
             league: league.map(League::into_http),
             candidate,
+            candidate_state,
         })
     }
 }
@@ -112,6 +114,7 @@ impl Initial {
             max_attempts,
             task_timeout_seconds,
             model,
+            state,
             games,
             positions,
             fork,
@@ -133,7 +136,7 @@ impl Initial {
         });
         let program = program.map(|it| it.into_http(needs)).transpose()?;
         let fork = fork.map(|Fork { training, generation }| http::Fork { training, generation });
-        Ok(http::InitialModel { program, model, games, positions, fork })
+        Ok(http::InitialModel { program, model, state, games, positions, fork })
     }
 }
 

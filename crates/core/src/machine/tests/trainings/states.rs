@@ -55,3 +55,30 @@ fn without_any_state_a_person_decides() {
     assert_eq!(world.rest().state, TrainingState::Complete);
     assert_eq!(world.given("t.g2.train", "STATE"), None);
 }
+
+#[test]
+fn the_first_model_and_an_outside_one_bring_their_states() {
+    let [model, state, outside, outside_state] = ["a", "b", "c", "d"].map(hash);
+    let mut world = Loop::new(spec(Order::Lockstep(0), 1), 1);
+    for blob in [model, state, outside, outside_state] {
+        world.hold(blob);
+    }
+    let brought = TrainingSpec {
+        initial: Initial::Model(model),
+        initial_state: Some(state),
+        has_state: true,
+        ..spec(Order::Lockstep(0), 1)
+    };
+    world.replace_by_fork(brought);
+    world.rest();
+    let entered = world.update(|spec| {
+        spec.candidate = Some(outside);
+        spec.candidate_state = Some(outside_state);
+        spec.generations = 3;
+    });
+    entered.unwrap();
+    world.rest();
+    for (run, state) in [("t.g1.train", state), ("t.g3.train", outside_state)] {
+        assert_eq!(world.given(run, "STATE"), Some(DataWord::Input(state).to_string().as_str()));
+    }
+}

@@ -69,6 +69,10 @@ pub(super) fn update(
         {
             limit.retain(|kind, _| new.get(kind).is_some());
         }
+        // The state of an earlier candidate does not fit a new one.
+        if patch.get("candidate").is_some_and(|new| *new != merged["candidate"]) {
+            merged["candidate_state"] = Value::Null;
+        }
         merge_patch(&mut merged, patch);
     }
     let merged: wire::TrainingSpec = serde_path_to_error::deserialize(merged)
@@ -93,6 +97,7 @@ fn initial(training: &Training, new: wire::InitialModel) -> Result<wire::Initial
     let first = spec_at(training, 0).initial;
     for (field, differs) in [
         ("initial.model", new.model.is_some() && new.model != first.model),
+        ("initial.state", new.state.is_some() && new.state != first.state),
         ("initial.games", !new.games.is_empty() && new.games != first.games),
         ("initial.fork", new.fork.is_some() && new.fork != first.fork),
         ("initial.positions", new.positions.is_some() && new.positions != first.positions),

@@ -1,0 +1,72 @@
+//! `ringrift training model`.
+
+use std::path::PathBuf;
+use std::process::ExitCode;
+
+use ringrift_client::Client;
+use ringrift_core::id::RunId;
+use ringrift_wire::training::GenerationStatus;
+
+use super::{generation, status};
+use crate::output::{self, Failure, print};
+use crate::transfer;
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct ModelFlags {
+    /// The Training.
+    id: RunId,
+    /// The model, such as `g12`.
+    #[arg(value_parser = generation)]
+    model: Option<u32>,
+    /// Print the shards that it was trained on instead: digest, generation, index, player.
+    #[arg(long)]
+    shards: bool,
+    /// Print or download its trainer's state instead.
+    #[arg(long, conflicts_with = "shards")]
+    state: bool,
+    /// Download it as this file or directory, which must not exist yet.
+    #[arg(short, long, value_name = "PATH", conflicts_with = "shards")]
+    output: Option<PathBuf>,
+}
+
+pub(super) async fn run(
+    client: &Client,
+    flags: ModelFlags,
+    json: bool,
+) -> Result<ExitCode, Failure> {
+    let id = &flags.id;
+    let status = status(client, id, usize::MAX).await?;
+    let wanted = flags.model.or(status.summary.champion);
+    let found =
+        status.generations.iter().find(|it| Some(it.generation) == wanted && it.model.is_some());
+    let found = found.ok_or_else(|| {
+        Failure::failed(format!(
+            "{id} has no such model; `ringrift training show {id}` lists its models"
+        ))
+    })?;
+    if flags.shards {
+        return print_shards(client, found, json).await;
+    }
+    let number = found.generation;
+    let digest = if flags.state { &found.trainer_state } else { &found.model };
+    let digest = digest
+        .as_deref()
+        .ok_or_else(|| Failure::failed(format!("g{number} of {id} has no trainer's state")))?;
+    if let Some(path) = &flags.output {
+        transfer::get(client, digest.parse().map_err(Failure::failed)?, path).await?;
+    }
+    print(json, found, |_| output::line(digest))
+}
+
+async fn print_shards(
+    client: &Client,
+    generation: &GenerationStatus,
+    json: bool,
+) -> Result<ExitCode, Failure> {
+    let manifest = generation
+        .manifest
+        .as_ref()
+        .ok_or_else(|| Failure::failed("the first model was not trained here".to_owned()))?;
+    let text = client.get_text(&format!("/data/{manifest}/content")).await?;
+    print(json, &Vec::from_iter(text.lines()), |_| output::data(text.as_bytes()))
+}
