@@ -55,6 +55,9 @@ pub(crate) struct NewTraining {
     /// The positions in all of --games [default: each shard counts like one of the first generation].
     #[arg(long, value_name = "COUNT", requires = "games")]
     positions: Option<u64>,
+    /// The positions that were played elsewhere, without those of --games. They count for the size of the replay buffer.
+    #[arg(long, value_name = "COUNT")]
+    positions_before: Option<u64>,
     /// Begin with the model and the games of this Training, and without a file also with its spec.
     #[arg(long, value_name = "TRAINING", conflicts_with = "games")]
     fork: Option<RunId>,
@@ -145,6 +148,7 @@ impl NewTraining {
                 initial.model = model.clone();
                 initial.state = state.clone();
             }
+            initial.positions_before = self.positions_before.or(initial.positions_before);
             if !games.is_empty() {
                 initial.games = games.clone();
                 initial.positions = self.positions;

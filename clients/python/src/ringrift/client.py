@@ -464,6 +464,7 @@ class Client:
         model: Union[str, os.PathLike[str], None] = None,
         state: Union[str, os.PathLike[str], None] = None,
         games: Iterable[Union[str, os.PathLike[str]]] = (),
+        positions_before: Optional[int] = None,
         upload: Union[str, os.PathLike[str], None] = None,
     ) -> TrainingRun:
         """Uploads the directory of a `Training` or of its file, and starts it. A repeat only returns that Training.
@@ -472,6 +473,7 @@ class Client:
 
         - `training_id`: replaces its name; `settings`: changes, as for `TrainingRun.update`.
         - `model`: the path or digest of the first model; `state`: of its trainer's state; `games`: those of existing shards.
+        - `positions_before`: the positions that were played elsewhere, without those of `games`.
         - `upload`: the project's directory, if the file lies in a subdirectory of it.
         """
         if isinstance(games, (int, str, os.PathLike)):
@@ -479,6 +481,8 @@ class Client:
         request = submission.uploaded(self._agents, loop, upload)
         training = self.training(training_id or request["training_id"])
         declared = request["spec"]
+        if positions_before is not None:
+            declared["initial"] = {**declared.get("initial", {}), "positions_before": positions_before}
         patch = patch_of(declared, settings or {})
         request.update(training_id=training.training_id, spec=merged(declared, patch))
         training._declare(submission.start(self._agents, request, model, state, games), declared, patch)

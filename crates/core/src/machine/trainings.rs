@@ -284,7 +284,8 @@ impl Machine {
         }
         self.check_room(queue, 0)?;
         let first = self.first_generation(queue, spec)?;
-        let positions_before = self.positions_before(spec, &first);
+        let positions_before =
+            self.inherited_positions(spec, &first).saturating_add(spec.positions_before);
         let shards = first.played.iter().flat_map(|it| it.shards.iter().copied());
         let model = first.model.into_iter().flat_map(|it| [Some(it.digest), it.state]).flatten();
         let imported = shards.chain(model).map(DataWord::Input);

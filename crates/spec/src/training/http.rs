@@ -160,6 +160,9 @@ pub struct InitialModel {
     /// The positions of all those shards. By default each counts like a shard of generation 1.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub positions: Option<u64>,
+    /// The positions that were played elsewhere, without those of `games`. They count for the size of the replay buffer.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub positions_before: Option<u64>,
     /// Begins with the games of another Training, instead of `games`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fork: Option<Fork>,

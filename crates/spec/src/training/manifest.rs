@@ -212,6 +212,10 @@ pub struct Initial {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = POSITIONS_MAX))]
     pub positions: Option<u64>,
+    /// The positions that were played elsewhere, without those of `games`. They count for the size of the replay buffer.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0, max = POSITIONS_MAX))]
+    pub positions_before: Option<u64>,
     /// Begins with the games of another Training, and without `command` and `model` also with its model.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fork: Option<Fork>,

@@ -104,6 +104,9 @@ pub struct TrainingSpec {
     /// The trainer's state that belongs to `candidate`.
     #[serde(default, skip_serializing_if = "is_default")]
     pub candidate_state: Option<BlobId>,
+    /// The positions that were played elsewhere and are not imported.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub positions_before: u64,
 }
 
 /// A generation of another Training.
@@ -410,6 +413,7 @@ impl TrainingSpec {
             at_most("initial.games", "shards", shards.len(), limits::WINDOW_SHARDS_MAX)?;
             within("initial.positions", positions.unwrap_or(1), 1..=POSITIONS_MAX)?;
         }
+        within("initial.positions_before", self.positions_before, 0..=POSITIONS_MAX)?;
         self.validate_states()?;
         within("generation.games_per_shard", self.games_per_shard, 1..=u32::MAX)?;
         let most =
@@ -476,6 +480,7 @@ impl TrainingSpec {
             candidate,
             initial_state,
             candidate_state,
+            positions_before,
         } = self;
         let of_gate = |GateSpec { contestant: _, play: _, stop: _, mode }: &GateSpec| match mode {
             GateMode::Better => FORMAT_WITH_TRAINING,
@@ -503,6 +508,7 @@ impl TrainingSpec {
             since(FORMAT_12, gate.as_ref().is_some_and(GateSpec::names_file_of_model)),
             since(FORMAT_12, initial_state.is_some()),
             since(FORMAT_12, candidate_state.is_some()),
+            since(FORMAT_12, *positions_before > 0),
         ])
     }
 }

@@ -64,7 +64,7 @@ def start(
     agents: Agents, request: dict[str, Any], model: AnyPath | None, state: AnyPath | None, games: Iterable[AnyPath]
 ) -> Any:
     """Returns the Training's summary."""
-    if model is None and not request["spec"].get("initial"):
+    if model is None and not request["spec"].get("initial", {}).keys() & {"program", "model", "fork"}:
         raise invalid("model", "must be given, or a function with @loop.init must write the first one")
     flags = [f"--games={os.fspath(shard)}" for shard in games]
     if model is not None:

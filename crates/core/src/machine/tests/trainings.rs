@@ -79,6 +79,7 @@ fn spec(order: Order, generations: u32) -> TrainingSpec {
         league: None,
         on_divergence: None,
         candidate: None,
+        positions_before: 0,
         candidate_state: None,
         initial_state: None,
     }

@@ -57,7 +57,7 @@ impl Machine {
     }
 
     /// The positions of a fork's source that are not among its first games.
-    pub(super) fn positions_before(&self, spec: &TrainingSpec, first: &Generation) -> u64 {
+    pub(super) fn inherited_positions(&self, spec: &TrainingSpec, first: &Generation) -> u64 {
         let Some(fork) = spec.fork.as_ref().filter(|_| self.facts.format >= FORMAT_12) else {
             return 0;
         };

@@ -50,6 +50,7 @@ pub fn spec(spec: &TrainingSpec) -> http::TrainingSpec {
         candidate,
         initial_state: _,
         candidate_state,
+        positions_before: _,
     } = *spec;
     let shared = &play.task;
     let priority = play.priority;
@@ -117,6 +118,7 @@ pub fn initial(spec: &TrainingSpec) -> http::InitialModel {
         state: spec.initial_state.map(String::from),
         games: Vec::new(),
         positions: None,
+        positions_before: Some(spec.positions_before).filter(|count| *count > 0),
         fork,
     }
 }

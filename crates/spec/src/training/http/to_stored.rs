@@ -88,6 +88,7 @@ pub fn spec(
         league,
         on_divergence,
         candidate: candidate.map(|it| digest("candidate", &it)).transpose()?,
+        positions_before: initial.positions_before.unwrap_or(0),
         initial_state: initial.state.as_ref().map(|it| digest("initial.state", it)).transpose()?,
         candidate_state: candidate_state.map(|it| digest("candidate_state", &it)).transpose()?,
     };

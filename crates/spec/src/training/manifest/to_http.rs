@@ -117,6 +117,7 @@ impl Initial {
             state,
             games,
             positions,
+            positions_before,
             fork,
         } = self;
         if command.is_none()
@@ -136,7 +137,7 @@ impl Initial {
         });
         let program = program.map(|it| it.into_http(needs)).transpose()?;
         let fork = fork.map(|Fork { training, generation }| http::Fork { training, generation });
-        Ok(http::InitialModel { program, model, state, games, positions, fork })
+        Ok(http::InitialModel { program, model, state, games, positions, positions_before, fork })
     }
 }
 

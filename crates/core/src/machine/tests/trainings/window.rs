@@ -37,3 +37,12 @@ fn a_window_at_the_limit_on_shards_stays_full_and_says_so() {
     assert_eq!(world.details.lines().count(), limits::WINDOW_SHARDS_MAX);
     assert!(world.warnings().contains("g3 has only 5000000 positions"), "{}", world.warnings());
 }
+
+#[test]
+fn positions_that_were_played_elsewhere_size_the_window() {
+    let shards = (0..100).map(|index| hash(&index.to_string())).collect();
+    let imported = Some(ImportedGames { shards, positions: Some(10_000) });
+    let mut world = Loop::new(TrainingSpec { imported, positions_before: 27_800, ..growing(2) }, 1);
+    // At 64 times its least size, the window has ten times that size.
+    assert_eq!(windows(world.rest()), [10_300, 6_000]);
+}

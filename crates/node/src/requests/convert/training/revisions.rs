@@ -101,6 +101,10 @@ fn initial(training: &Training, new: wire::InitialModel) -> Result<wire::Initial
         ("initial.games", !new.games.is_empty() && new.games != first.games),
         ("initial.fork", new.fork.is_some() && new.fork != first.fork),
         ("initial.positions", new.positions.is_some() && new.positions != first.positions),
+        (
+            "initial.positions_before",
+            new.positions_before.is_some_and(|new| new != first.positions_before.unwrap_or(0)),
+        ),
     ] {
         if differs {
             return Err(Failure::invalid(field, "cannot be changed; start another Training"));
