@@ -157,6 +157,9 @@ pub struct Generation {
     /// In a league: the opponents of its player in the order of the shards, each with its number of shards.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub opponents: Vec<(Opponent, u32)>,
+    /// Whether its trainer has replied that it needs more games.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub was_too_early: bool,
 }
 
 /// The games of a generation.
@@ -379,7 +382,7 @@ pub enum TrainingStep {
     Trained(Box<Model>),
     /// The gate has a verdict.
     Judged(GateResult),
-    /// The candidate gets no verdict: a person has promoted or dropped it, or it is lost.
+    /// The generation gets no verdict: a person has promoted or dropped its model, that is lost, or there are too few games.
     Skip,
     /// The model has played these pairs against an older champion.
     Rated(u32, [u32; 5]),
@@ -419,6 +422,8 @@ pub enum TrainingStep {
     Matched(Vec<(Opponent, u32)>),
     /// The games before the generation leave the window now, and not with the next training, to make room in the catalog.
     Release,
+    /// The trainer wants more games, so the generation gets no model.
+    NotYet,
 }
 
 impl TrainingChange {

@@ -18,6 +18,7 @@ use ringrift_spec::data::placement::Placement;
 use ringrift_spec::data::{BlobId, DataWord};
 use ringrift_spec::program::work_type::PROCESS;
 use ringrift_spec::program::workspace::OUTPUTS_FIELD;
+use ringrift_spec::training::children::NOT_YET_FIELD;
 use ringrift_supervisor::TaskUser;
 use ringrift_wire::data::BlobStatus;
 use ringrift_wire::exact::{ExactJson, Fields};
@@ -104,6 +105,9 @@ pub(super) struct Outputs {
     /// Whether the cluster wants its matches, and its named outputs, after a failure too.
     #[serde(default)]
     after_failure: (bool, bool),
+    /// A trainer may reply that it needs more games, and write nothing.
+    #[serde(default)]
+    is_of_trainer: bool,
 }
 
 /// The files of an attempt's working directory that are stored.
@@ -273,6 +277,7 @@ impl Outputs {
             variables: BTreeMap::new(),
             matching: None,
             after_failure,
+            is_of_trainer: item.training.as_ref().is_some_and(|part| part.role == "train"),
         }
     }
 
@@ -296,8 +301,13 @@ impl Outputs {
             |variable| format!("to the exact path in {variable}, which ends in /{name}"),
         );
         let found = listing(&self.folder);
+        let advice = if self.is_of_trainer {
+            r#". If it needs more games, let it report {"not_yet": true}"#
+        } else {
+            ""
+        };
         format!(
-            "the program ended well, but did not write its output {output}; that directory has {found}"
+            "the program ended well, but did not write its output {output}; that directory has {found}{advice}"
         )
     }
 
@@ -336,6 +346,10 @@ impl Outputs {
         data: Option<&dyn TaskData>,
         result: ExactJson,
     ) -> Result<ExactJson, String> {
+        let is_too_early = || result.get(NOT_YET_FIELD).is_some_and(|value| value.json() == "true");
+        if self.is_of_trainer && is_too_early() {
+            return Ok(ExactJson::of(&BTreeMap::from([(NOT_YET_FIELD, true)])));
+        }
         let data = data.ok_or("this worker keeps no data")?;
         let mut files = Vec::new();
         let mut names = Vec::new();

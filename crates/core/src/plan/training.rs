@@ -24,7 +24,7 @@ use alloc::vec::Vec;
 pub use syllabus::Syllabus;
 
 use super::child::{Child, Parent, Runs};
-use crate::command::FORMAT_10;
+use crate::command::{FORMAT_10, FORMAT_12};
 use crate::data::{BlobId, Catalog, DataWord};
 use crate::limits;
 use crate::preference;
@@ -123,7 +123,11 @@ impl Planner<'_> {
             }
             Ruling::Record(..) | Ruling::Go(..) | Ruling::Busy => None,
         });
-        self.paused_for().into_iter().chain(sentences).collect()
+        self.paused_for()
+            .into_iter()
+            .chain(self.lacking_positions(u32::MAX))
+            .chain(sentences)
+            .collect()
     }
 
     /// The first of these sentences that may need a person.
@@ -222,6 +226,9 @@ impl Planner<'_> {
     fn model(&self, number: u32, stage: Stage) -> Ruling {
         let has_state = stage == Stage::Train && self.training.spec_of(stage, number).has_state;
         self.of_run(number, stage, |run| {
+            if stage == Stage::Train && self.format >= FORMAT_12 && results::is_too_early(run) {
+                return Some(TrainingStep::NotYet);
+            }
             results::trained(run, has_state, self.room_for_metrics(), self.format)
         })
     }
@@ -379,6 +386,9 @@ impl Planner<'_> {
         {
             return Some(Ruling::Go(number, TrainingStep::Trained(entrant.into())));
         }
+        if generation.lesson.is_none() && self.lacking_positions(number).is_some() {
+            return Some(Ruling::Go(number, TrainingStep::Skip));
+        }
         if let (Order::Free(trigger), None) = (spec.order, generation.lesson) {
             let games =
                 unsettled().take_while(|(it, _)| *it <= number).flat_map(|(_, it)| &it.played);
@@ -394,6 +404,15 @@ impl Planner<'_> {
             }
         }
         Some(self.train(number))
+    }
+
+    /// Says how many positions there are up to a generation, if they are too few for a training.
+    fn lacking_positions(&self, number: u32) -> Option<String> {
+        let needed = self.training.spec.positions_to_begin;
+        let had = self.training.positions_between(0, number);
+        (had < needed).then(|| {
+            format!("no training yet: {had} of the {needed} positions of learning.positions_min")
+        })
     }
 
     /// Says how many shards the next training waits for.

@@ -17,6 +17,9 @@ use crate::training::stored::{SEED_BITS_MAX, TrainingSpec};
 /// The field of a trainer's result with the digest of its curves.
 pub const CURVES_FIELD: &str = "ringrift-curves";
 
+/// The field of a trainer's result that is true if it needs more games, and has written no model.
+pub const NOT_YET_FIELD: &str = "not_yet";
+
 /// One run of a generation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Stage {

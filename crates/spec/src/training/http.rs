@@ -234,11 +234,14 @@ pub struct Learning {
     /// The default is `pause`, and `continue` for a Training that began before format 11.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub on_divergence: Option<OnDivergence>,
+    /// The positions that must have been played or imported before the first training.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub positions_min: Option<u64>,
 }
 
 impl Default for Learning {
     fn default() -> Self {
-        Self { reuse_milli: 4_000, restart_after: 3, on_divergence: None }
+        Self { reuse_milli: 4_000, restart_after: 3, on_divergence: None, positions_min: None }
     }
 }
 

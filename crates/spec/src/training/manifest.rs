@@ -363,6 +363,10 @@ pub struct Learning {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(transform = without_null)]
     pub on_divergence: Option<OnDivergence>,
+    /// The positions that must have been played or imported before the first training.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0, max = POSITIONS_MAX))]
+    pub positions_min: Option<u64>,
 }
 
 /// The response to a diverged model.

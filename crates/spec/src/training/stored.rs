@@ -107,6 +107,9 @@ pub struct TrainingSpec {
     /// The positions that were played elsewhere and are not imported.
     #[serde(default, skip_serializing_if = "is_default")]
     pub positions_before: u64,
+    /// The positions that it needs before the first training.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub positions_to_begin: u64,
 }
 
 /// A generation of another Training.
@@ -435,6 +438,7 @@ impl TrainingSpec {
             self.window.positions_min..=POSITIONS_MAX,
         )?;
         within("learning.reuse_milli", self.reuse_milli, 1..=u32::MAX)?;
+        within("learning.positions_min", self.positions_to_begin, 0..=POSITIONS_MAX)?;
         within("learning.restart_after", self.restart_after, 1..=u32::MAX)?;
         within("generations", self.generations, 1..=limits::GENERATIONS_MAX)?;
         self.validate_matches()?;
@@ -481,6 +485,7 @@ impl TrainingSpec {
             initial_state,
             candidate_state,
             positions_before,
+            positions_to_begin,
         } = self;
         let of_gate = |GateSpec { contestant: _, play: _, stop: _, mode }: &GateSpec| match mode {
             GateMode::Better => FORMAT_WITH_TRAINING,
@@ -509,6 +514,7 @@ impl TrainingSpec {
             since(FORMAT_12, initial_state.is_some()),
             since(FORMAT_12, candidate_state.is_some()),
             since(FORMAT_12, *positions_before > 0),
+            since(FORMAT_12, *positions_to_begin > 0),
         ])
     }
 }

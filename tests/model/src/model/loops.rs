@@ -1,7 +1,7 @@
 //! The life cycle of Trainings and Optimizations, without their runs, models and blobs.
 //!
 //! Neither modelled nor issued: of a Training `Crown`, `Replay`, `Update`, `Retrain`, and all steps but `Open`, `Rated`,
-//! `Matched`, `Release`, `Diverged` and `End`; of an Optimization the step `Submit`. The model panics on them.
+//! `Matched`, `Release`, `NotYet`, `Diverged` and `End`; of an Optimization the step `Submit`. The model panics on them.
 
 use ringrift_core::event::{Event, TrainingNews};
 use ringrift_core::id::{QueueName, RunId};
@@ -123,6 +123,10 @@ impl Model {
                 Some((generation, TrainingNews::Rated { against, pairs }))
             }
             T::Step { step: TrainingStep::Matched(_) | TrainingStep::Release, .. } => None,
+            T::Step { step: TrainingStep::NotYet, generation, .. } => {
+                row.settled = generation;
+                None
+            }
             T::Step { step: TrainingStep::Diverged { pauses }, generation: model, .. } => {
                 row.settled = model;
                 found = Some((

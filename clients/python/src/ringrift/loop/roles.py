@@ -88,6 +88,9 @@ class Roles:
         with tempfile.TemporaryDirectory(prefix="ringrift-") as scratch:
             model, state = Path(payload["model"]), Path(payload.get("state_out") or Path(scratch, "state"))
             step = Step("train", resumed, window=window, samples=int(payload["samples"]), state=state, **fields)
+            # Older agents do not send it.
+            in_window = sum(getattr(shard, "positions", 0) for shard in window)
+            step.total_positions = int(payload.get("total_positions", in_window))
             step._curves = Path(payload["curves"]) if "curves" in payload else None
             state.mkdir(parents=True, exist_ok=True)
             if resumed:
@@ -146,6 +149,8 @@ def produce(role: Role, step: Step, *model: Any) -> dict[str, float]:
     step.out.mkdir(parents=True, exist_ok=True)
     seed_libraries(step.seed)
     returned = function_of(role)(*model, step)
+    if role.name == "train" and isinstance(returned, Mapping) and returned.get("not_yet") is True:
+        return {"not_yet": True}
     if not saved.files_in(step.out):
         beside = ", ".join(path.name for path in step.out.parent.glob(f"{step.out.name}.*"))
         found = f", but {beside} beside it" if beside else ""

@@ -38,8 +38,9 @@ class Step:
     - `init`, `play` and `train` have `generation`, and save their files in the directory `out`.
     - `play` has `games`, `shard`, `exploration_factor` and `search_factor`. Its `opponent` is the champion
       itself, or in a league maybe another model or the name of a baseline; `opponent_name` is `None` without a league.
-    - `train` has `window` (each recent `Shard`, oldest first), `samples` and `rate_factor`. Its
-      directory `state` begins as the parent model's trainer left it.
+    - `train` has `window` (each recent `Shard`, oldest first), `samples`, `rate_factor` and `total_positions`. Its
+      directory `state` begins as the parent model's trainer left it. If the games are too few, it can return
+      `{"not_yet": True}` instead of a model.
     - `match` has `contestants`: the `name`, `options` and `limit` of each seat. With `batch`, there is such a list for
       each game, and `seeds` has the games' seeds. Seat `s` of game `g` holds `models[sides[g][s]]`.
     """
@@ -56,6 +57,7 @@ class Step:
     opponent_name: str | None
     window: Any  # A type checker would refuse `list[Shard]` where programs expect `list[Path]`.
     samples: int
+    total_positions: int
     rate_factor: float
     state: Path
     contestants: Any

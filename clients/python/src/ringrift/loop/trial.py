@@ -70,7 +70,9 @@ class Trial:
         with contextlib.closing(self._worker):
             if model is None:
                 self._step("init", self._spec["initial"].get("program", {}), generation=0)
-            self._train(first, shards, self._play(first))
+            if self._train(first, shards, self._play(first)).get("not_yet"):
+                print("note: train needs more games, so g0 stands in for g1; give more with --games", file=sys.stderr)
+                second = first
             began = time.monotonic()
             self._call(self._spec.get("gate") or self._spec["play"], {"load": second})
             show("load", began, f"g1, whose state has {listing(self._directory / 'state')}")
@@ -109,7 +111,7 @@ class Trial:
             shards[out] = {"generation": 1, "index": index, "players": ["g0", name], **counts}
         return shards
 
-    def _train(self, model: str, imported: Sequence[Path], played: dict[Path, dict[str, Any]]) -> None:
+    def _train(self, model: str, imported: Sequence[Path], played: dict[Path, dict[str, Any]]) -> dict[str, Any]:
         unknown = {**next(iter(played.values())), "generation": 0, "players": [], "games": 0}
         shards = {**{path: {**unknown, "index": index} for index, path in enumerate(imported)}, **played}
         files = {name: self._directory / name.removesuffix("_out") for name in ("window", "window_info", "state_out")}
@@ -117,7 +119,7 @@ class Trial:
         files["window_info"].write_text("".join(f"{json.dumps(details)}\n" for details in shards.values()))
         reuse_milli = self._spec.get("learning", {}).get("reuse_milli", REUSE_MILLI)
         samples = sum(details["positions"] for details in played.values()) * reuse_milli // 1_000
-        self._step("train", self._spec["train"], model=model, samples=samples, **files)
+        return self._step("train", self._spec["train"], model=model, samples=samples, **files)
 
     def _match(self, sides: dict[str, str]) -> None:
         gate, began, names = self._spec["gate"], time.monotonic(), list(sides)

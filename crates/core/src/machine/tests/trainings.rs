@@ -79,6 +79,7 @@ fn spec(order: Order, generations: u32) -> TrainingSpec {
         league: None,
         on_divergence: None,
         candidate: None,
+        positions_to_begin: 0,
         positions_before: 0,
         candidate_state: None,
         initial_state: None,
@@ -114,6 +115,8 @@ struct Loop {
     wrong: Option<(&'static str, u32)>,
     /// The runs in which the first player loses all games, or whose shards have a tenth of the usual positions.
     bad: &'static [&'static str],
+    /// The trainings that want more games.
+    too_early: &'static [&'static str],
     /// Further fields in the results of players and of trainers, each after a comma.
     reports: [&'static str; 2],
 }
@@ -141,6 +144,7 @@ impl Loop {
             nodes: &["a"],
             wrong: None,
             bad: &[],
+            too_early: &[],
             reports: [""; 2],
         };
         for shard in spec.imported.iter().flat_map(|it| it.shards.iter()) {
@@ -256,6 +260,9 @@ impl Loop {
                     retry: false,
                 });
                 return true;
+            }
+            _ if self.too_early.contains(&run.id.as_str()) => {
+                WorkResult { text: r#"{"not_yet":true}"#.into(), pair: None }
             }
             RunSpec::Job(job) => {
                 let inputs: Vec<_> =

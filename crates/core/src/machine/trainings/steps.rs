@@ -85,6 +85,12 @@ impl Machine {
                 self.generation(id, number)?;
                 self.training(id)?.release_games_before(number);
             }
+            TrainingStep::NotYet => {
+                let generation = self.generation(id, number)?;
+                generation.lesson = None;
+                generation.was_too_early = true;
+                self.settle_generation(id, number)?;
+            }
             TrainingStep::End => self.set_training_state(id, TrainingState::Complete)?,
         }
         Ok(())

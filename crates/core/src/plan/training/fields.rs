@@ -35,6 +35,10 @@ impl ResultFields {
         self.0.contains_key(name)
     }
 
+    pub(super) fn is_true(&self, name: &str) -> bool {
+        self.0.get(name) == Some(&Value::Bool(true))
+    }
+
     pub(super) fn blob(&self, name: &str) -> Option<BlobId> {
         self.0.get(name)?.as_str()?.parse().ok()
     }

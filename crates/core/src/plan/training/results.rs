@@ -4,7 +4,7 @@ use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-use ringrift_spec::training::children::CURVES_FIELD;
+use ringrift_spec::training::children::{CURVES_FIELD, NOT_YET_FIELD};
 
 use super::fields::{self, ResultFields};
 use crate::command::FORMAT_11;
@@ -99,6 +99,13 @@ pub(super) fn signal(played: &Played, signal: Signal) -> Option<f64> {
 
 pub(super) fn replayed(run: &Run) -> Option<Vec<(u32, BlobId)>> {
     Some(shards(run)?.into_iter().map(|(index, shard)| (index, shard.output)).collect())
+}
+
+/// Whether a trainer has replied that it needs more games.
+pub(super) fn is_too_early(run: &Run) -> bool {
+    let mut results =
+        run.ledger.tasks.done.values().filter_map(|end| ResultFields::read(&end.text));
+    results.any(|fields| fields.is_true(NOT_YET_FIELD) && !fields.has("output"))
 }
 
 /// The step that records a model. `room` is that for metrics; `None` leaves them out.

@@ -41,6 +41,7 @@ impl Syllabus {
             ("WINDOW", DataWord::List(manifest).to_string()),
             ("WINDOW_INFO", DataWord::Input(details).to_string()),
             ("SAMPLES", samples.to_string()),
+            ("TOTAL_POSITIONS", training.total_positions(generation).to_string()),
         ]);
         let spec = training.spec_of(Stage::Train, generation);
         if spec.has_state {

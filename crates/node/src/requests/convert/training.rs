@@ -198,9 +198,11 @@ fn generation(
         is_unrated: _,
         is_abandoned: _,
         opponents,
+        was_too_early,
     } = generation;
     let [loss, holdout_loss] = generation.losses().map(|it| it.filter(|loss| loss.is_finite()));
     let costs: [Option<Span>; 2] = [played.as_ref().map(|it| it.cost), model.map(|it| it.cost)];
+    let too_early = was_too_early.then(|| "its trainer needed more games".to_owned());
     wire::GenerationStatus {
         generation: number,
         state,
@@ -226,7 +228,7 @@ fn generation(
         opponents: opponents.iter().map(|(it, shards)| (it.to_string(), *shards)).collect(),
         gate: gate.map(gate_status),
         rating,
-        findings: findings.iter().map(ToString::to_string).collect(),
+        findings: findings.iter().map(ToString::to_string).chain(too_early).collect(),
     }
 }
 

@@ -51,6 +51,7 @@ pub fn spec(spec: &TrainingSpec) -> http::TrainingSpec {
         initial_state: _,
         candidate_state,
         positions_before: _,
+        positions_to_begin,
     } = *spec;
     let shared = &play.task;
     let priority = play.priority;
@@ -82,7 +83,12 @@ pub fn spec(spec: &TrainingSpec) -> http::TrainingSpec {
         play: program(play),
         window,
         train: http::Program { state: has_state, ..program(train) },
-        learning: http::Learning { reuse_milli, restart_after, on_divergence },
+        learning: http::Learning {
+            reuse_milli,
+            restart_after,
+            on_divergence,
+            positions_min: Some(positions_to_begin).filter(|count| *count > 0),
+        },
         gate: test.clone().map(|it| gate(it, play)),
         rating: http::RatingSpec {
             pairs: rating_pairs,

@@ -146,13 +146,20 @@ impl From<http::Window> for Window {
 }
 
 impl From<http::Learning> for Learning {
-    fn from(http::Learning { reuse_milli, restart_after, on_divergence }: http::Learning) -> Self {
+    fn from(
+        http::Learning { reuse_milli, restart_after, on_divergence, positions_min }: http::Learning,
+    ) -> Self {
         let on_divergence = on_divergence.map(|it| match it {
             http::OnDivergence::Pause => OnDivergence::Pause,
             http::OnDivergence::Rollback => OnDivergence::Rollback,
             http::OnDivergence::Continue => OnDivergence::Continue,
         });
-        Self { reuse_milli: Some(reuse_milli), restart_after: Some(restart_after), on_divergence }
+        Self {
+            reuse_milli: Some(reuse_milli),
+            restart_after: Some(restart_after),
+            on_divergence,
+            positions_min,
+        }
     }
 }
 

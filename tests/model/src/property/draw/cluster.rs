@@ -130,7 +130,11 @@ impl Dice<'_> {
             4 | 5 => step(TrainingStep::Open(0)),
             6 => step(TrainingStep::Rated(0, [1; 5])),
             7 => step(TrainingStep::End),
-            8 => step(self.of(&[TrainingStep::Matched(Vec::new()), TrainingStep::Release])),
+            8 => step(self.of(&[
+                TrainingStep::Matched(Vec::new()),
+                TrainingStep::Release,
+                TrainingStep::NotYet,
+            ])),
             9 => step(TrainingStep::Diverged { pauses: self.of(&[true, false]) }),
             _ => {
                 let RunSpec::Job(job) = job() else { panic!("a Job") };

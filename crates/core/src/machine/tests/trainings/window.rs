@@ -46,3 +46,17 @@ fn positions_that_were_played_elsewhere_size_the_window() {
     // At 64 times its least size, the window has ten times that size.
     assert_eq!(windows(world.rest()), [10_300, 6_000]);
 }
+
+#[test]
+fn nothing_trains_before_the_least_positions_or_while_the_trainer_wants_more() {
+    let mut world = Loop::new(TrainingSpec { positions_to_begin: 700, ..growing(5) }, 1);
+    world.too_early = &["t.g3.train"];
+    world.until(|training| training.settled == 2);
+    assert!(world.why().contains("600 of the 700 positions"), "{}", world.why());
+    let training = world.rest();
+    assert_eq!(each(training, |it| it.model.is_some()), [false, false, false, true, true]);
+    assert_eq!(each(training, |it| it.was_too_early), [false, false, true, false, false]);
+    assert_eq!(world.generations_in_manifest(4), ["g1", "g2", "g3", "g4"].into());
+    assert_eq!(world.given("t.g4.train", "SAMPLES"), Some("4800"));
+    assert_eq!(world.given("t.g5.train", "TOTAL_POSITIONS"), Some("1500"));
+}
