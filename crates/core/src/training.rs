@@ -94,6 +94,9 @@ pub struct Training {
     /// The positions that were played before those of generation 0. They count for the size of the window.
     #[serde(default, skip_serializing_if = "is_default")]
     pub positions_before: u64,
+    /// In a fork whose first model only plays: the model that the trainer begins with.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub new_network: Option<Model>,
 }
 
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {
@@ -496,7 +499,7 @@ impl Training {
 
     /// The model that a trainer gets as this parent.
     pub(crate) fn trainable(&self, parent: u32) -> Option<Model> {
-        self.generation(parent)?.model
+        self.new_network.filter(|_| parent == 0).or(self.generation(parent)?.model)
     }
 
     /// The champion; `None` before the first model.

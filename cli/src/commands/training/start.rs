@@ -67,6 +67,9 @@ pub(crate) struct NewTraining {
     /// Let the initial program of the fork write a new model, such as a larger network.
     #[arg(long, requires = "fork", conflicts_with = "model")]
     init: bool,
+    /// Let the forked model play until the new one of --init or --model has passed the gate.
+    #[arg(long, requires = "fork")]
+    play_on: bool,
     #[command(flatten)]
     flags: SpecFlags,
 }
@@ -121,7 +124,7 @@ impl NewTraining {
             ));
         }
         let program = if self.init { initial.program.take() } else { None };
-        let fork = Some(Fork { training, generation: self.from });
+        let fork = Some(Fork { training, generation: self.from, play_on: self.play_on });
         *initial = InitialModel { program, fork, ..InitialModel::default() };
         Ok(())
     }

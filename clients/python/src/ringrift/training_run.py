@@ -129,12 +129,13 @@ class TrainingRun:
         *,
         code: Training | str | os.PathLike[str] | None = None,
         init: bool = False,
+        play_on: bool = False,
         settings: Mapping[str, Any] | None = None,
     ) -> TrainingRun:
         """Starts a Training with the model and the games of a generation, by default the champion and all games.
 
         It has the same spec, or that of the file `code`, with `settings` as for `update`. With `init`, the function
-        `init` writes its first model.
+        `init` writes its first model. With `play_on` too, the forked model plays until that one has passed the gate.
         """
         spec: dict[str, Any] = {**self.spec(), "candidate": None}
         spec.pop("candidate_state", None)
@@ -143,6 +144,7 @@ class TrainingRun:
         if init and "program" not in spec["initial"]:
             raise invalid("init", "needs a file with @loop.init as `code`")
         fork = {"training": self.training_id, "generation": None if generation is None else number_of(generation)}
+        fork.update(present(play_on=play_on or None))
         spec["initial"] = {"fork": fork, "program": spec["initial"]["program"] if init else None}
         patch, forked = patch_of(spec, settings or {}), TrainingRun(self._agents, training_id)
         request = {"training_id": training_id, "queue": self.status()["queue"], "spec": merged(spec, patch)}

@@ -309,6 +309,7 @@ impl Machine {
             declared: None,
             pauses_by_default: self.facts.format >= FORMAT_11,
             positions_before,
+            new_network: None,
         };
         self.facts.trainings.insert(id.clone(), Arc::new(training));
         self.tell_news(id, 0, TrainingNews::State(TrainingState::Running));

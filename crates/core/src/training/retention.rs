@@ -34,11 +34,11 @@ impl Training {
         if let Some(imported) = self.generations.first() {
             blobs.extend(shards_of(imported));
         }
-        for number in self.archived_models() {
-            if let Some(model) = self.generation(number).and_then(|generation| generation.model) {
-                blobs.push(model.digest);
-                blobs.extend(model.state);
-            }
+        let parents = self.possible_parents().into_iter();
+        let parents = parents.filter_map(|number| self.generation(number)?.model);
+        for model in parents.chain(self.new_network) {
+            blobs.push(model.digest);
+            blobs.extend(model.state);
         }
         // The first model and the champions that had to prove better stay for good, without their states.
         for reign in &self.reigns {
@@ -81,7 +81,7 @@ impl Training {
     }
 
     /// The models that a trainer may go on from, so their states are kept too.
-    fn archived_models(&self) -> Vec<u32> {
+    fn possible_parents(&self) -> Vec<u32> {
         let mut models = Vec::new();
         for reign in &self.reigns {
             if reign.by_hand.is_some() || self.survives_thinning(reign.model) {

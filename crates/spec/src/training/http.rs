@@ -177,6 +177,9 @@ pub struct Fork {
     /// The last generation whose games are taken, and the model. By default all games, and the champion.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub generation: Option<u32>,
+    /// That model plays until the new network of `program` or `model` has passed the gate.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub play_on: bool,
 }
 
 /// The size of a generation.

@@ -234,6 +234,9 @@ pub struct Fork {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 10_000))]
     pub generation: Option<u32>,
+    /// That model plays until the new network of `command` or `model` has passed the gate.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub play_on: Option<bool>,
 }
 
 /// The opponents of the champion in self-play. Each shard has one. Shares count relative to their sum.

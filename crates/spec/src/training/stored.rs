@@ -120,6 +120,9 @@ pub struct ForkPoint {
     pub training: RunId,
     /// `None` for its champion and all its games.
     pub generation: Option<u32>,
+    /// Whether that generation's model is the first champion, while the trainer begins with [`Initial`].
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub plays_on: bool,
 }
 
 /// The response to a trainer whose `loss` is not finite.
@@ -275,6 +278,12 @@ impl TrainingSpec {
         self.gate.as_ref().map_or(GateMode::None, |gate| gate.mode)
     }
 
+    /// Whether the champion of a fork's source plays until a new network has passed the gate.
+    #[must_use]
+    pub fn plays_on(&self) -> bool {
+        self.fork.as_ref().is_some_and(|fork| fork.plays_on)
+    }
+
     /// The fixed opponent of this name.
     pub fn baseline(&self, name: &str) -> Option<&Baseline> {
         self.baselines.iter().find(|it| it.name == name)
@@ -417,6 +426,11 @@ impl TrainingSpec {
             within("initial.positions", positions.unwrap_or(1), 1..=POSITIONS_MAX)?;
         }
         within("initial.positions_before", self.positions_before, 0..=POSITIONS_MAX)?;
+        refuse_if(
+            self.plays_on() && self.initial == Initial::Forked,
+            "initial.fork.play_on",
+            || "needs a new network, from initial.program or initial.model".into(),
+        )?;
         self.validate_states()?;
         within("generation.games_per_shard", self.games_per_shard, 1..=u32::MAX)?;
         let most =
@@ -515,6 +529,7 @@ impl TrainingSpec {
             since(FORMAT_12, candidate_state.is_some()),
             since(FORMAT_12, *positions_before > 0),
             since(FORMAT_12, *positions_to_begin > 0),
+            since(FORMAT_12, self.plays_on()),
         ])
     }
 }

@@ -218,7 +218,11 @@ impl Story {
     fn forked_training(&mut self) {
         let TrainingChange::Start { queue, mut spec, owner } = start() else { panic!("a start") };
         spec.initial = Initial::Forked;
-        spec.fork = Some(ForkPoint { training: "zero".parse().unwrap(), generation: Some(0) });
+        spec.fork = Some(ForkPoint {
+            training: "zero".parse().unwrap(),
+            generation: Some(0),
+            plays_on: false,
+        });
         spec.league = Some(Default::default());
         spec.on_divergence = Some(OnDivergence::Rollback);
         spec.candidate = Some(blob(3));

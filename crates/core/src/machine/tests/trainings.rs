@@ -173,7 +173,7 @@ impl Loop {
         self.until(|training| training.champion().is_some());
         let forked = TrainingSpec { initial: Initial::Forked, ..self.training().spec.clone() };
         for (from, to, mut spec) in [("t", "u", forked), ("u", "t", spec)] {
-            let plain = ForkPoint { training: id(), generation: None };
+            let plain = ForkPoint { training: id(), generation: None, plays_on: false };
             spec.fork.get_or_insert(plain).training = from.parse().unwrap();
             let queue = QueueName::default();
             let start = TrainingChange::Start { queue, spec: Box::new(spec), owner: None };

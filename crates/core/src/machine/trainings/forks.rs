@@ -8,7 +8,9 @@ use crate::command::{FORMAT_12, Refusal};
 use crate::id::QueueName;
 use crate::limits;
 use crate::machine::{Machine, invalid};
-use crate::training::{ForkPoint, Generation, Initial, Model, Played, Training, TrainingSpec};
+use crate::training::{
+    ForkPoint, GateMode, Generation, Initial, Model, Played, Training, TrainingSpec,
+};
 
 impl Machine {
     pub(super) fn first_generation(
@@ -16,7 +18,7 @@ impl Machine {
         queue: &QueueName,
         spec: &TrainingSpec,
     ) -> Result<Generation, Refusal> {
-        let Some(ForkPoint { training, generation }) = &spec.fork else {
+        let Some(ForkPoint { training, generation, plays_on }) = &spec.fork else {
             let played = spec.imported.as_ref().map(|it| Played {
                 positions: it.positions.unwrap_or(0),
                 shards: Arc::clone(&it.shards),
@@ -24,6 +26,11 @@ impl Machine {
             });
             return Ok(Generation { played, ..Generation::default() });
         };
+        if *plays_on && spec.gate_mode() == GateMode::None {
+            let problem =
+                "needs a gate that tests the candidates, or the first one would replace it";
+            return Err(invalid("initial.fork.play_on", problem));
+        }
         // Another queue may be another tenant's.
         let source =
             self.facts.trainings.get(training).filter(|it| it.queue == *queue).ok_or_else(
@@ -43,7 +50,7 @@ impl Machine {
             self.facts.catalog.blobs().contains_key(&blob) && self.facts.catalog.is_available(blob)
         };
         let model = match forked.model {
-            _ if spec.initial != Initial::Forked => None,
+            _ if spec.initial != Initial::Forked && !plays_on => None,
             _ if forked.has_diverged() => {
                 return Err(refuse(format!("is g{number}, which has diverged")));
             }

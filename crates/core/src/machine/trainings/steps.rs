@@ -113,7 +113,12 @@ impl Machine {
     }
 
     fn take_model(&mut self, id: &RunId, number: u32, model: Model) -> Result<(), Refusal> {
-        self.generation(id, number)?.model = Some(model);
+        let training = self.training(id)?;
+        if number == 0 && training.spec.plays_on() {
+            training.new_network = Some(model);
+        } else {
+            self.generation(id, number)?.model = Some(model);
+        }
         self.tell_news(id, number, TrainingNews::Trained(model.digest));
         if number == 0 { self.crown(id, 0, 0, None) } else { self.make_room_for_entrant(id) }
     }

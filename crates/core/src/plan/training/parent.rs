@@ -7,7 +7,7 @@ use crate::command::FORMAT_12;
 use crate::data::BlobId;
 use crate::limits;
 use crate::time::{Moment, Span};
-use crate::training::{Initial, Stage, TrainingSpec};
+use crate::training::{Initial, Reign, Stage, TrainingSpec};
 
 /// The start of a training.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -100,6 +100,9 @@ impl Planner<'_> {
     /// after some failures in a row, after a dropped candidate, and after a person has named the champion.
     fn parent(&self, restart_after: u32) -> Option<u32> {
         let reign = self.training.reigns.last()?;
+        if reign.model == 0 && self.training.new_network.is_some() {
+            return Some(self.newest_of_new_network());
+        }
         let failed = self.training.numbered().filter(|(number, it)| {
             *number > reign.after && it.model.is_some() && it.lesson.is_some()
         });
@@ -107,5 +110,22 @@ impl Planner<'_> {
             failed.fold((0_u32, reign.model), |(count, _), (number, _)| (count + 1, number));
         let is_usable = self.training.generation(last)?.gate.is_some() && !self.is_lost(last);
         Some(if count.is_multiple_of(restart_after) || !is_usable { reign.model } else { last })
+    }
+
+    /// The parent while the champion is of another network. Only `retrain --from g0` goes back to the start.
+    fn newest_of_new_network(&self) -> u32 {
+        let is_restart = |reign: &&Reign| {
+            reign.model == 0 && reign.by_hand.as_ref().is_some_and(|order| order.is_retrain)
+        };
+        let restarted = self.training.reigns.iter().rfind(is_restart).map_or(0, |it| it.after);
+        let mut later =
+            self.training.numbered().rev().take_while(|(number, _)| *number > restarted);
+        let usable = later.find(|(number, generation)| {
+            generation.lesson.is_some()
+                && generation.gate.is_some()
+                && !generation.is_abandoned
+                && self.training.digest(*number).is_some_and(|model| self.has_blob(&model))
+        });
+        usable.map_or(0, |(number, _)| number)
     }
 }

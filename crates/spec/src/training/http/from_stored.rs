@@ -114,10 +114,11 @@ pub fn initial(spec: &TrainingSpec) -> http::InitialModel {
         Initial::Model(digest) => (None, Some(digest.to_string())),
         Initial::Forked => (None, None),
     };
-    let fork = spec
-        .fork
-        .as_ref()
-        .map(|it| http::Fork { training: it.training.to_string(), generation: it.generation });
+    let fork = spec.fork.as_ref().map(|it| http::Fork {
+        training: it.training.to_string(),
+        generation: it.generation,
+        play_on: it.plays_on,
+    });
     http::InitialModel {
         program,
         model,

@@ -135,14 +135,14 @@ fn first_model(
 }
 
 fn fork_point(initial: &http::InitialModel) -> Result<Option<ForkPoint>, SpecError> {
-    let Some(http::Fork { training, generation }) = &initial.fork else { return Ok(None) };
+    let Some(http::Fork { training, generation, play_on }) = &initial.fork else { return Ok(None) };
     if !initial.games.is_empty() {
         return Err(SpecError::new("initial.games", "must be left out with initial.fork"));
     }
     let training = training.parse().map_err(|_error| {
         SpecError::new("initial.fork.training", "must be the id of a Training")
     })?;
-    Ok(Some(ForkPoint { training, generation: *generation }))
+    Ok(Some(ForkPoint { training, generation: *generation, plays_on: *play_on }))
 }
 
 fn digest(field: &str, text: &str) -> Result<BlobId, SpecError> {

@@ -98,7 +98,11 @@ impl From<http::InitialModel> for Initial {
         });
         let (command, env, persistent, max_attempts, task_timeout_seconds) =
             program.unwrap_or_default();
-        let fork = fork.map(|http::Fork { training, generation }| Fork { training, generation });
+        let fork = fork.map(|http::Fork { training, generation, play_on }| Fork {
+            training,
+            generation,
+            play_on: play_on.then_some(true),
+        });
         Self {
             command,
             env,

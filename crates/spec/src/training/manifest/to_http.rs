@@ -136,7 +136,11 @@ impl Initial {
             task_timeout_seconds,
         });
         let program = program.map(|it| it.into_http(needs)).transpose()?;
-        let fork = fork.map(|Fork { training, generation }| http::Fork { training, generation });
+        let fork = fork.map(|Fork { training, generation, play_on }| http::Fork {
+            training,
+            generation,
+            play_on: play_on.unwrap_or_default(),
+        });
         Ok(http::InitialModel { program, model, state, games, positions, positions_before, fork })
     }
 }

@@ -20,6 +20,7 @@ fn a_fork_has_the_model_the_state_and_the_games_and_outlives_its_source() {
                 let fork = Some(ForkPoint {
                     training: from.parse().unwrap(),
                     generation: Some(generation),
+                    plays_on: false,
                 });
                 let spec =
                     Box::new(TrainingSpec { fork, initial: initial.clone(), ..base.clone() });
@@ -69,4 +70,25 @@ fn outside_models_wait_their_turn_and_can_be_withdrawn() {
         world.update(|it| it.candidate = candidate).unwrap();
     }
     assert_eq!(each(world.rest(), |it| it.model.map(|it| it.digest))[1..], [first, second]);
+}
+
+#[test]
+fn the_old_champion_plays_until_a_new_network_passes_and_is_never_its_parent() {
+    let mut world = Loop::new(spec(Order::Lockstep(0), 2), 1);
+    let old = world.rest().digest(2).unwrap();
+    let fork = Some(ForkPoint { training: id(), generation: None, plays_on: true });
+    world.replace_by_fork(TrainingSpec { fork, seed: 9, ..spec(Order::Lockstep(0), 6) });
+    world.weak = (1..=4).collect();
+    let training = world.rest().clone();
+    assert_eq!(training.digest(0), Some(old));
+    assert_eq!(each(&training, |it| it.player), [0, 0, 0, 0, 0, 5]);
+    assert_eq!(each(&training, |it| it.lesson.unwrap().parent), [0, 1, 2, 3, 4, 5]);
+    let [old, new] =
+        [old, training.new_network.unwrap().digest].map(|it| DataWord::Input(it).to_string());
+    assert_eq!(world.given("t.g1.play", "MODEL"), Some(old.as_str()));
+    assert_eq!(world.given("t.g1.train", "MODEL"), Some(new.as_str()));
+
+    world.crown(6, 0, true).unwrap();
+    world.change(TrainingChange::Resume { generations: Some(7) }).unwrap();
+    assert_eq!(world.rest().generations[7].lesson.unwrap().parent, 6);
 }
