@@ -101,9 +101,9 @@ pub(crate) enum Training {
     },
     /// Print the digest of the champion, or of another model, or download it.
     Model(model::ModelFlags),
-    /// List all champions and all changes of the spec.
+    /// List all champions, all changes of the spec, and the games that were dropped or replaced.
     ///
-    /// --json prints the champions; the changes are the `revisions` of `show --json`.
+    /// --json prints the champions; the others are the `revisions` and `removals` of `show --json`.
     History {
         /// The Training.
         id: RunId,
@@ -152,13 +152,30 @@ pub(crate) enum Training {
         #[arg(value_parser = generation)]
         model: u32,
     },
-    /// Play the shards of a generation again, and compare their digests. The exit status is 4 if one differs.
+    /// Take shards or a generation out of the replay buffer. A training step that reads them begins again.
+    DropGames {
+        /// The Training.
+        id: RunId,
+        /// The generation, such as `g12`.
+        #[arg(value_parser = generation)]
+        generation: u32,
+        /// The index of a shard. Can be repeated [default: all].
+        #[arg(long = "shard", value_name = "INDEX", value_delimiter = ',')]
+        shards: Vec<u32>,
+        /// The reason, for the history.
+        #[arg(long)]
+        reason: Option<String>,
+    },
+    /// Play the shards of a generation again, and name those whose digests differ. The exit status is 4 if such a shard stays.
     Replay {
         /// The Training.
         id: RunId,
         /// The generation, such as `g12`.
         #[arg(value_parser = generation)]
         generation: u32,
+        /// Put the new shards in the place of those that differ.
+        #[arg(long)]
+        replace: bool,
     },
     /// Compare the champions of two Trainings at equal cost.
     Compare {
@@ -220,7 +237,12 @@ pub(crate) async fn run(
             let status = status(client, &id, 0).await?;
             return print(json, &status.history, |_| view::history(&status));
         }
-        Training::Replay { id, generation } => return replay(client, &id, generation, json).await,
+        Training::Replay { id, generation, replace } => {
+            return replay(client, &id, generation, replace, json).await;
+        }
+        Training::DropGames { id, generation, shards, reason } => {
+            (id, TrainingAction::DropGames { generation, shards, reason })
+        }
         Training::Compare { first, second, at, pairs } => {
             return compare::run(client, first, second, at, pairs, json).await;
         }
@@ -341,23 +363,32 @@ async fn replay(
     client: &Client,
     id: &RunId,
     generation: u32,
+    replace: bool,
     json: bool,
 ) -> Result<ExitCode, Failure> {
-    order(client, id, &TrainingAction::Replay { generation }).await?;
-    let counts = |status: TrainingStatus| {
-        status.generations.iter().find(|it| it.generation == generation)?.replayed
+    order(client, id, &TrainingAction::Replay { generation, replace }).await?;
+    let outcome = |status: TrainingStatus| {
+        let found = status.generations.into_iter().find(|it| it.generation == generation)?;
+        Some((found.replayed?, found.differing))
     };
-    let [same, other] = follow(client, path(id, usize::MAX), view::concerns, counts).await?;
-    print(json, &serde_json::json!({ "same": same, "other": other }), |_| {
+    let ([same, other], differing) =
+        follow(client, path(id, usize::MAX), view::concerns, outcome).await?;
+    let counts = serde_json::json!({ "same": same, "other": other, "differing": differing });
+    print(json, &counts, |_| {
         output::line(&format!(
             "g{generation}: {same} of {} shards have the same digest again",
             same + other
         ));
+        if !differing.is_empty() {
+            let verb = if replace { "replaced" } else { "different" };
+            output::line(&format!("{verb}: {}", view::shards(&differing)));
+        }
     })?;
-    if other > 0 {
-        output::note(
-            "either the program uses randomness that is not seeded by RINGRIFT_SEED, or a node computes incorrect results",
-        );
+    if other == 0 || replace {
+        return Ok(ExitCode::SUCCESS);
     }
-    Ok(ExitCode::from(if other > 0 { EXIT_RUN_FAILED } else { 0 }))
+    output::note(
+        "either the program uses randomness that is not seeded by RINGRIFT_SEED, or a node computes incorrect results; --replace keeps the new shards",
+    );
+    Ok(ExitCode::from(EXIT_RUN_FAILED))
 }

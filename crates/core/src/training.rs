@@ -17,12 +17,13 @@ mod trainers;
 mod verdict;
 
 use alloc::boxed::Box;
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 pub(crate) use advice::for_training;
+pub use games::Removal;
 pub use league::{League, Opponent};
 pub use metrics::Metrics;
 pub use ratings::ChampionRatings;
@@ -122,7 +123,7 @@ pub struct Generation {
     pub player: u32,
     /// Its games, once all shards are there.
     pub played: Option<Played>,
-    /// Whether a rollback has taken its games out of the window.
+    /// Whether a rollback or a person has taken its games out of the window.
     pub is_excluded: bool,
     /// Whether a person wants its shards to be played again.
     pub wants_replay: bool,
@@ -163,6 +164,15 @@ pub struct Generation {
     /// Whether its trainer has replied that it needs more games.
     #[serde(default, skip_serializing_if = "is_default")]
     pub was_too_early: bool,
+    /// The order to replace the shards that differ in the replay that a person wants. It has no shards yet.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub wanted_replacement: Option<Box<Removal>>,
+    /// The shards that had another digest in its last replay.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub differing: Vec<u32>,
+    /// Its games that people have dropped or replaced, oldest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub removals: Vec<Removal>,
 }
 
 /// The games of a generation.
@@ -364,6 +374,24 @@ pub enum TrainingChange {
         /// Whether the games of all newer models do.
         #[serde(default, skip_serializing_if = "core::ops::Not::not")]
         drops_games: bool,
+    },
+    /// As [`Self::Replay`], and the new shards take the place of those that differ.
+    Replace {
+        /// The generation.
+        generation: u32,
+        /// The person.
+        by: Option<CallerName>,
+    },
+    /// Takes games out of the window.
+    DropGames {
+        /// Their generation.
+        generation: u32,
+        /// The indexes of the shards; empty for all.
+        shards: BTreeSet<u32>,
+        /// The reason.
+        reason: String,
+        /// The person.
+        by: Option<CallerName>,
     },
 }
 

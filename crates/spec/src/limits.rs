@@ -320,6 +320,8 @@ pub const GENERATIONS_AHEAD_MAX: u32 = 64;
 /// A Training keeps the runs of so many generations, for their output and their games. It keeps as many models that were
 /// never champion.
 pub const GENERATIONS_RECENT: u32 = 16;
+/// Orders to drop or replace games in one Training. Each stays in its history.
+pub const REMOVALS_MAX: usize = 1_000;
 /// Changes of the champion by hand in one Training. Each stays in its history.
 pub const CROWNS_BY_HAND_MAX: usize = 1_000;
 /// Updates of one Training. Each keeps the spec that it replaced.

@@ -176,6 +176,9 @@ pub struct TrainingStatus {
     /// The changes of its spec, oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub revisions: Vec<RevisionStatus>,
+    /// The games that people have dropped or replaced, oldest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub removals: Vec<RemovalStatus>,
     /// The baseline that is rated 0. Without one, the first model is.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rating_anchor: Option<String>,
@@ -206,12 +209,15 @@ pub struct GenerationStatus {
     pub games: u64,
     /// The positions in them.
     pub positions: u64,
-    /// Whether a rollback or `retrain` has taken its games out of the replay buffer.
+    /// Whether a rollback, `retrain` or `drop-games` has taken its games out of the replay buffer.
     pub excluded: bool,
     /// The seconds of its tasks of play and training together.
     pub task_seconds: f64,
     /// The shards of its last replay: those with the same digest, and those with another one.
     pub replayed: Option<[u32; 2]>,
+    /// The indexes of those with another one.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub differing: Vec<u32>,
     /// The model that its training went on from.
     pub parent: Option<u32>,
     /// The positions of its replay buffer.
@@ -285,6 +291,23 @@ pub struct ReignStatus {
     pub by: Option<String>,
 }
 
+/// A person took games out of the replay buffer.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
+pub struct RemovalStatus {
+    /// Their generation.
+    pub generation: u32,
+    /// The indexes of the shards; empty for the whole generation.
+    pub shards: Vec<u32>,
+    /// Whether the shards of a replay took their place.
+    pub replaced: bool,
+    /// Unix seconds.
+    pub at: f64,
+    /// The reason that the person gave.
+    pub reason: Option<String>,
+    /// That person.
+    pub by: Option<String>,
+}
+
 /// Body of `POST /trainings/{training_id}/orders`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(tag = "action", rename_all = "snake_case", deny_unknown_fields)]
@@ -323,6 +346,20 @@ pub enum TrainingAction {
     Replay {
         /// The generation.
         generation: u32,
+        /// The new shards take the place of those that differ.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        replace: bool,
+    },
+    /// Takes shards or a generation out of the replay buffer. A training step that reads them begins again.
+    DropGames {
+        /// The generation.
+        generation: u32,
+        /// The indexes of the shards; by default all.
+        #[serde(default)]
+        shards: Vec<u32>,
+        /// The reason, for the history.
+        #[serde(default)]
+        reason: Option<String>,
     },
 }
 

@@ -1,8 +1,8 @@
 //! A Training for people: first whether it gets stronger, then what it does now, then its generations.
 
 use ringrift_wire::training::{
-    GenerationState, GenerationStatus, ReignStatus, RevisionStatus, TrainingList, TrainingPhase,
-    TrainingStatus, TrainingSummary,
+    GenerationState, GenerationStatus, ReignStatus, RemovalStatus, RevisionStatus, TrainingList,
+    TrainingPhase, TrainingStatus, TrainingSummary,
 };
 
 use crate::output;
@@ -66,6 +66,26 @@ pub(super) fn history(status: &TrainingStatus) {
         output::line("");
         revision(entry);
     }
+    if !status.removals.is_empty() {
+        output::line("");
+        status.removals.iter().for_each(removal);
+    }
+}
+
+fn removal(
+    RemovalStatus { generation, shards: indexes, replaced, at, reason, by }: &RemovalStatus,
+) {
+    let verb = if *replaced { "replaced" } else { "dropped" };
+    let games = if indexes.is_empty() { "all games".to_owned() } else { shards(indexes) };
+    let by = by.as_ref().map(|by| format!(" by {by}")).unwrap_or_default();
+    let reason = reason.as_ref().map(|reason| format!(": {reason}")).unwrap_or_default();
+    output::line(&format!("{verb} {games} of g{generation} ({}{by}){reason}", output::moment(*at)));
+}
+
+/// Such as `shards 2,7`, in the form that `--shard` takes.
+pub(super) fn shards(indexes: &[u32]) -> String {
+    let noun = if indexes.len() == 1 { "shard" } else { "shards" };
+    format!("{noun} {}", Vec::from_iter(indexes.iter().map(u32::to_string)).join(","))
 }
 
 fn revision(RevisionStatus { revision, generation, at, by, fields }: &RevisionStatus) {

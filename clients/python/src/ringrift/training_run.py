@@ -6,7 +6,7 @@ import contextlib
 import os
 import sys
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 from urllib.parse import quote
@@ -116,6 +116,21 @@ class TrainingRun:
     def retrain(self, generation: int | str, reason: str | None = None, *, drop_games: bool = False) -> None:
         """Continues from an earlier model, without the games of diverged ones. `drop_games`: of all newer ones."""
         self._order("retrain", model=number_of(generation), reason=reason, drop_games=drop_games or None)
+
+    def replay(self, generation: int | str, *, replace: bool = False) -> list[int]:
+        """Plays a generation again, and returns the indexes of the shards that differ. `replace` keeps the new ones."""
+        number = number_of(generation)
+        self._order("replay", generation=number, replace=replace or None)
+        while True:
+            row = next(row for row in self.status()["generations"] if row["generation"] == number)
+            if row.get("replayed"):
+                return list(row.get("differing", ()))
+            time.sleep(POLL_SECONDS_MAX)
+
+    def drop_games(self, generation: int | str, shards: Sequence[int] | None = None, reason: str | None = None) -> None:
+        """Takes the shards with these indexes out of the replay buffer, by default the whole generation."""
+        if shards is None or len(shards) > 0:
+            self._order("drop_games", generation=number_of(generation), shards=shards, reason=reason)
 
     def enter(self, model: str | os.PathLike[str], *, state: str | os.PathLike[str] | None = None) -> None:
         """Enters an outside model and its trainer's state, by paths or digests, in place of the next candidate."""

@@ -183,7 +183,7 @@ pub(crate) async fn metrics(
         .map(Json)
 }
 
-/// Updates, pauses or resumes a Training, names its champion, retrains from a model, drops its candidate, or plays a generation again.
+/// Updates, pauses or resumes a Training, names its champion, retrains from a model, drops its candidate, plays a generation again, or drops games.
 #[utoipa::path(
     post, path = "/trainings/{training_id}/orders", operation_id = "training_order", tag = "trainings",
     params(("training_id" = String, Path, description = "The Training.")),

@@ -155,6 +155,8 @@ impl Machine {
             | TrainingChange::Resume { .. }
             | TrainingChange::Crown { .. }
             | TrainingChange::Replay { .. }
+            | TrainingChange::Replace { .. }
+            | TrainingChange::DropGames { .. }
             | TrainingChange::Retrain { .. } => true,
             TrainingChange::Start { .. }
             | TrainingChange::Step { .. }

@@ -3,6 +3,7 @@
 mod forks;
 mod orders;
 mod repairs;
+mod shards;
 mod steps;
 mod updates;
 mod warnings;
@@ -226,6 +227,12 @@ impl Machine {
                 self.crown_by_hand(id, *champion, *model, by_hand)?
             }
             TrainingChange::Replay { generation } => self.ask_for_replay(id, *generation)?,
+            TrainingChange::Replace { generation, by } => {
+                self.ask_for_replacement(id, *generation, by.clone())?;
+            }
+            TrainingChange::DropGames { generation, shards, reason, by } => {
+                self.drop_games(id, *generation, shards, reason, by.clone())?;
+            }
         }
         self.training(id)?.version += 1;
         Ok(Reply::Done)

@@ -386,7 +386,11 @@ impl Planner<'_> {
         {
             return Some(Ruling::Go(number, TrainingStep::Trained(entrant.into())));
         }
-        if generation.lesson.is_none() && self.lacking_positions(number).is_some() {
+        let has_no_new_games = generation.is_dropped()
+            && self.training.positions_between(self.training.learnt() + 1, number) == 0;
+        if generation.lesson.is_none()
+            && (has_no_new_games || self.lacking_positions(number).is_some())
+        {
             return Some(Ruling::Go(number, TrainingStep::Skip));
         }
         if let (Order::Free(trigger), None) = (spec.order, generation.lesson) {
@@ -430,10 +434,9 @@ impl Planner<'_> {
             || !self.catalog.lost().is_empty()
                 && !generation.is_excluded
                 && self.has_players(generation);
-        let played = if may_have_some { generation.played.as_ref() } else { None };
-        let shards = played.into_iter().flat_map(|played| (0..).zip(played.shards.iter()));
+        let shards = may_have_some.then(|| generation.shards()).into_iter().flatten();
         shards
-            .filter(|(_, shard)| generation.wants_replay || self.lacks(**shard))
+            .filter(|(_, shard)| generation.wants_replay || self.lacks(*shard))
             .map(|(index, _)| index)
     }
 

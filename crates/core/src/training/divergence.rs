@@ -71,7 +71,7 @@ impl Training {
     pub(crate) fn learnt(&self) -> u32 {
         let has_learnt = |it: &Generation| match it.model {
             Some(_) => it.lesson.is_some() && it.paused_for_divergence().is_none(),
-            None => it.is_excluded,
+            None => it.is_excluded && !it.is_dropped(),
         };
         let mut settled = self.numbered().rev().skip_while(|(number, _)| *number > self.settled);
         settled.find(|(_, it)| has_learnt(it)).map_or(0, |(number, _)| number)

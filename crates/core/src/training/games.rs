@@ -1,26 +1,65 @@
 //! The games that a Training may learn from, and their positions.
 
+use alloc::collections::BTreeMap;
+use alloc::string::String;
+
+use serde::{Deserialize, Serialize};
+
 use super::{Generation, Played, Training};
 use crate::data::BlobId;
+use crate::id::CallerName;
+use crate::time::Moment;
+
+/// A person has taken games of a generation out of the window.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Removal {
+    /// When.
+    pub at: Moment,
+    /// The person; `None` in a cluster without a secret.
+    pub by: Option<CallerName>,
+    /// The reason; it may be empty.
+    pub reason: String,
+    /// The shards by index; empty for the whole generation.
+    pub shards: BTreeMap<u32, BlobId>,
+    /// Whether those of a replay have taken their place.
+    pub is_replacement: bool,
+    /// The positions that the window has lost with single shards.
+    pub positions: u64,
+}
 
 impl Generation {
     /// The shards that it still has for a window, each with its index.
     pub fn shards(&self) -> impl Iterator<Item = (u32, BlobId)> {
-        self.played.iter().flat_map(|played| {
+        let all = self.played.iter().flat_map(|played| {
             (0..).zip(played.shards.iter().copied()).skip(played.departed as usize)
-        })
+        });
+        all.filter(|(index, _)| !self.has_dropped(*index))
+    }
+
+    /// Whether a person has dropped this shard alone.
+    pub(crate) fn has_dropped(&self, index: u32) -> bool {
+        let mut drops = self.removals.iter().filter(|removal| !removal.is_replacement);
+        drops.any(|removal| removal.shards.contains_key(&index))
+    }
+
+    /// Whether a person has dropped all its games.
+    pub(crate) fn is_dropped(&self) -> bool {
+        self.removals.iter().any(|removal| removal.shards.is_empty())
     }
 
     /// The positions that it has added.
     pub(crate) fn positions(&self) -> u64 {
-        self.played.as_ref().map_or(0, |played| played.positions)
+        let dropped = self.removals.iter().map(|removal| removal.positions).sum();
+        self.played.as_ref().map_or(0, |played| played.positions.saturating_sub(dropped))
     }
 
     /// The same, without those of shards that have left the window before the others.
     pub(crate) fn positions_in_window(&self) -> u64 {
         let Some(played) = &self.played else { return 0 };
-        let departed = (0..played.departed as usize).map(|index| played.size_of(index)[1]);
-        self.positions().saturating_sub(departed.map(u64::from).sum())
+        let departed = (0..played.departed).filter(|index| !self.has_dropped(*index));
+        let sizes = departed.map(|index| u64::from(played.size_of(index as usize)[1]));
+        self.positions().saturating_sub(sizes.sum())
     }
 }
 

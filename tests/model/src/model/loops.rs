@@ -101,6 +101,8 @@ impl Model {
         let mut found = None;
         let news = match *change {
             T::Forget => return self.forget_loop(id),
+            // No generation of the model has games.
+            T::Replace { .. } | T::DropGames { .. } => return INVALID,
             T::Pause => row.enter(TrainingState::Paused),
             T::Resume { generations: Some(last) } if last < row.generations.max(1) => {
                 return INVALID;

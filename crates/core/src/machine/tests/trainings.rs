@@ -11,6 +11,7 @@ mod league;
 mod orders;
 mod programs;
 mod reactions;
+mod removals;
 mod states;
 mod updates;
 mod window;

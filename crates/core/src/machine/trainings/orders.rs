@@ -10,36 +10,9 @@ use crate::data::BlobId;
 use crate::id::RunId;
 use crate::limits;
 use crate::machine::{Machine, invalid};
-use crate::training::{ByHand, Generation, Stage, Training, TrainingState};
+use crate::training::{ByHand, Generation, Stage, TrainingState};
 
 impl Machine {
-    pub(super) fn ask_for_replay(&mut self, id: &RunId, number: u32) -> Result<(), Refusal> {
-        let generation = self.generation(id, number)?;
-        if generation.played.as_ref().is_none_or(|played| played.shards.is_empty()) {
-            return Err(invalid(
-                "generation",
-                format!("must have its games in the window, but g{number} does not"),
-            ));
-        }
-        if number == 0 {
-            return Err(invalid(
-                "generation",
-                "must be one that was played, but the games of g0 were imported",
-            ));
-        }
-        generation.wants_replay = true;
-        generation.replayed = None;
-        // The pause may have suspended an earlier replay of this generation.
-        if self.facts.format >= FORMAT_WITH_TRAINING_FIXES
-            && let Training { state: TrainingState::Paused, children, .. } = self.training(id)?
-            && let Some(run) = Stage::Replay.run(id, number)
-            && let Some(&(_, submitted)) = children.get(&run)
-        {
-            self.suspend_child(&run, submitted, false)?;
-        }
-        Ok(())
-    }
-
     pub(super) fn crown_by_hand(
         &mut self,
         id: &RunId,

@@ -1,7 +1,6 @@
 //! Carries out the steps of a Training's planner.
 
 use alloc::format;
-use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use crate::command::Refusal;
@@ -209,40 +208,6 @@ impl Machine {
         let had_one = self.training(id)?.trainable(model).is_some_and(|it| it.state.is_some());
         let pauses = had_one && model == lesson.parent;
         self.take_findings(id, number, &Findings { all: [finding].into(), pauses })
-    }
-
-    /// A shard with another digest takes the place of a lost one. The program is not deterministic then, but no game is missing.
-    fn take_replay(
-        &mut self,
-        id: &RunId,
-        number: u32,
-        replayed: &[(u32, BlobId)],
-    ) -> Result<(), Refusal> {
-        let catalog = Arc::clone(&self.facts.catalog);
-        let now = self.facts.now;
-        let format = self.facts.format;
-        let generation = self.generation(id, number)?;
-        let Some(played) = &mut generation.played else { return Ok(()) };
-        let mut shards = played.shards.to_vec();
-        let mut same = 0;
-        let mut other = 0;
-        for (index, digest) in replayed {
-            let Some(shard) = usize::try_from(*index).ok().and_then(|index| shards.get_mut(index))
-            else {
-                continue;
-            };
-            *(if shard == digest { &mut same } else { &mut other }) += 1;
-            if catalog.is_lost_to_training(*shard, format) {
-                *shard = *digest;
-            }
-        }
-        generation.wants_replay &= replayed.len() < shards.len();
-        played.shards = shards.into();
-        generation.replayed = Some([same, other]);
-        // A training may have failed for want of these shards.
-        self.training(id)?.resumed = now;
-        self.tell_news(id, number, TrainingNews::Replayed { same, other });
-        self.drop_stage(id, Stage::Replay.run(id, number))
     }
 
     fn take_verdict(&mut self, id: &RunId, number: u32, gate: GateResult) -> Result<(), Refusal> {

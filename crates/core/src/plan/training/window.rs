@@ -61,7 +61,8 @@ impl Planner<'_> {
         let is_gradual = self.training.spec.fork.is_some() || self.training.positions_before > 0;
         let newer = window.positions;
         let all = u32::try_from(played.shards.len()).unwrap_or(u32::MAX);
-        for (taken, index) in (played.departed..all).rev().enumerate() {
+        let kept = (played.departed..all).filter(|index| !generation.has_dropped(*index));
+        for (taken, index) in kept.rev().enumerate() {
             if taken == room || is_gradual && window.positions >= wanted {
                 window.is_cut = window.positions < wanted;
                 return window;

@@ -43,7 +43,17 @@ pub fn change(
         TrainingAction::Resume { generations } => {
             return Ok(TrainingChange::Resume { generations });
         }
-        TrainingAction::Replay { generation } => return Ok(TrainingChange::Replay { generation }),
+        TrainingAction::Replay { generation, replace: false } => {
+            return Ok(TrainingChange::Replay { generation });
+        }
+        TrainingAction::Replay { generation, replace: true } => {
+            return Ok(TrainingChange::Replace { generation, by });
+        }
+        TrainingAction::DropGames { generation, shards, reason } => {
+            let reason = reason.map(checked_reason).transpose()?.unwrap_or_default();
+            let shards = shards.into_iter().collect();
+            return Ok(TrainingChange::DropGames { generation, shards, reason, by });
+        }
         TrainingAction::Drop { model } if training.candidate() == Some(model) => {
             let version = training.version;
             let step = TrainingStep::Skip;
@@ -147,9 +157,26 @@ pub fn status(training: &Training, last: Option<usize>, now: Moment) -> wire::Tr
         warnings: Vec::new(),
         settings: from_stored::settings(&training.spec),
         revisions: revisions::history(training),
+        removals: removals(training),
         rating_anchor: anchor,
         baselines: by_baseline,
     }
+}
+
+fn removals(training: &Training) -> Vec<wire::RemovalStatus> {
+    let mut all = Vec::new();
+    for (number, generation) in training.numbered() {
+        all.extend(generation.removals.iter().map(|removal| wire::RemovalStatus {
+            generation: number,
+            shards: removal.shards.keys().copied().collect(),
+            replaced: removal.is_replacement,
+            at: unix_seconds(removal.at),
+            reason: Some(removal.reason.clone()).filter(|reason| !reason.is_empty()),
+            by: removal.by.clone().map(String::from),
+        }));
+    }
+    all.sort_by(|one, other| one.at.total_cmp(&other.at));
+    all
 }
 
 fn program(JobSpec { task, .. }: &JobSpec) -> wire::ProgramStatus {
@@ -199,6 +226,9 @@ fn generation(
         is_abandoned: _,
         opponents,
         was_too_early,
+        wanted_replacement: _,
+        differing,
+        removals: _,
     } = generation;
     let [loss, holdout_loss] = generation.losses().map(|it| it.filter(|loss| loss.is_finite()));
     let costs: [Option<Span>; 2] = [played.as_ref().map(|it| it.cost), model.map(|it| it.cost)];
@@ -214,6 +244,7 @@ fn generation(
             costs.into_iter().flatten().map(|cost| cost.0).fold(0, u64::saturating_add),
         )),
         replayed: *replayed,
+        differing: differing.clone(),
         parent: lesson.map(|it| it.parent),
         window: lesson.map(|it| it.positions),
         manifest: lesson.map(|it| it.manifest.to_string()),

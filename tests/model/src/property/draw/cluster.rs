@@ -125,7 +125,17 @@ impl Dice<'_> {
         let change = match self.below(13) {
             0 => TrainingChange::Pause,
             1 => TrainingChange::Resume { generations: self.maybe(self.below(3)) },
-            2 => TrainingChange::Forget,
+            2 => self.of(&[
+                TrainingChange::Forget,
+                TrainingChange::Forget,
+                TrainingChange::Replace { generation: 1, by: None },
+                TrainingChange::DropGames {
+                    generation: 1,
+                    shards: [0].into(),
+                    reason: String::new(),
+                    by: None,
+                },
+            ]),
             3 => TrainingChange::Discard,
             4 | 5 => step(TrainingStep::Open(0)),
             6 => step(TrainingStep::Rated(0, [1; 5])),
