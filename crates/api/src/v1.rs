@@ -17,6 +17,7 @@ pub(crate) mod health;
 pub(crate) mod isolation;
 pub(crate) mod join;
 pub(crate) mod limit_usage;
+mod lineage;
 pub(crate) mod locks;
 pub mod logs;
 pub(crate) mod members;

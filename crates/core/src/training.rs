@@ -8,6 +8,7 @@ mod advice;
 mod divergence;
 mod games;
 mod league;
+mod lineage;
 mod metrics;
 mod ratings;
 mod reactions;
@@ -25,6 +26,7 @@ use alloc::vec::Vec;
 pub(crate) use advice::for_training;
 pub use games::Removal;
 pub use league::{League, Opponent};
+pub use lineage::WindowLines;
 pub use metrics::Metrics;
 pub use ratings::ChampionRatings;
 pub use reactions::{
@@ -239,6 +241,9 @@ pub struct Lesson {
     /// The model that was meant to be its parent, if the state of that one's trainer was missing.
     #[serde(default, skip_serializing_if = "is_default")]
     pub lacks_state: Option<u32>,
+    /// The changes from the manifest before it. With them, its own manifest is kept only for a while.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub changes: Option<BlobId>,
 }
 
 /// A model.

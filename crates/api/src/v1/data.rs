@@ -29,6 +29,7 @@ use ringrift_wire::problem::{Code, Problem};
 use tokio_util::io::StreamReader;
 
 use super::isolation::{blob_scope, own_queue};
+use super::lineage;
 use super::uploads::visible;
 use crate::AppState;
 use crate::middleware::body::{JsonBody, UrlQuery};
@@ -267,6 +268,7 @@ pub(crate) async fn name(
 ) -> Answer<BlobStatus> {
     let blob = digest(&text)?;
     let name = name.as_deref().map(checked_name).transpose()?;
+    Box::pin(lineage::restore(&app, blob, own_queue().as_ref())).await?;
     let change = match own_queue() {
         Some(queue) => DataChange::NameInQueue { queue, blob, name },
         None => DataChange::Name { blob, name },

@@ -22,6 +22,7 @@ use ringrift_wire::data::{BlobName, BlobStatus, QueueUploads, UploadQuota};
 use ringrift_wire::problem::{Code, Problem};
 
 use super::isolation::own_queue;
+use super::lineage;
 use crate::AppState;
 use crate::middleware::body::JsonBody;
 use crate::middleware::reply::Answer;
@@ -54,6 +55,7 @@ pub(super) async fn visible(
     id: BlobId,
     queue: Option<QueueName>,
 ) -> Answer<BlobStatus> {
+    Box::pin(lineage::restore(app, id, queue.as_ref())).await?;
     let catalog = app.requests.view(|machine| Arc::clone(machine.catalog())).await?;
     let mut status = blob_status(&catalog, id, queue.as_ref()).ok_or(DataError::Unknown(id))?;
     let all = catalog.with_parts([id]);

@@ -78,6 +78,13 @@ impl Data {
         })
     }
 
+    /// The [content](Self::content) of a text that the cluster has written itself, and that fits into memory.
+    pub async fn text(&self, id: BlobId) -> Result<String, DataError> {
+        let mut text = String::new();
+        StreamReader::new(self.content(id).await?).read_to_string(&mut text).await?;
+        Ok(text)
+    }
+
     /// At most `length` bytes of [`Self::content`], from `offset` on.
     pub async fn part(&self, id: BlobId, offset: u64, length: u64) -> Result<Content, DataError> {
         let whole = self.content(id).await?;

@@ -374,8 +374,10 @@ fn of_lesson(lesson: &Lesson) -> u16 {
         skipped,
         is_cut,
         lacks_state,
+        changes,
     } = *lesson;
-    since(FORMAT_12, skipped > 0 || is_cut || lacks_state.is_some()).max(FORMAT_WITH_TRAINING)
+    since(FORMAT_12, skipped > 0 || is_cut || lacks_state.is_some() || changes.is_some())
+        .max(FORMAT_WITH_TRAINING)
 }
 
 fn of_optimization(change: &OptimizationChange) -> u16 {

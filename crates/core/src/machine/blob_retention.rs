@@ -230,7 +230,10 @@ impl Frozen {
     pub(super) fn products_of(&self, id: &RunId) -> impl Iterator<Item = BlobId> {
         let facts = &self.facts;
         let of_run = facts.runs.get(id).into_iter().flat_map(|run| run.products());
-        let of_training = facts.trainings.get(id).into_iter().flat_map(|training| training.blobs());
+        // An old manifest is stored again when somebody asks for it.
+        let of_training = facts.trainings.get(id).into_iter().flat_map(|training| {
+            training.blobs().chain(training.manifests().map(|(_, manifest)| manifest))
+        });
         let output_files = facts.output_blobs(id);
         let of_failed_tasks = facts.provenance.failed_blobs(id);
         of_run.chain(of_training).chain(output_files).chain(of_failed_tasks)

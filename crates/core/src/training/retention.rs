@@ -14,7 +14,7 @@ use crate::limits;
 const GENERATIONS_DENSE: u32 = 32;
 
 impl Training {
-    /// The blobs that it needs: the shards of its window, all manifests, the inputs of all revisions, and its kept models.
+    /// The blobs that it needs: the shards of its window, all lineage, the inputs of all revisions, and its kept models.
     pub fn blobs(&self) -> impl Iterator<Item = BlobId> {
         // Generation 0 has imported games only.
         let self_play_games = self.generations.iter().skip(1).flat_map(shards_of);
@@ -25,8 +25,10 @@ impl Training {
     pub(crate) fn blobs_without_games(&self) -> impl Iterator<Item = BlobId> {
         let mut blobs = Vec::new();
         for generation in &self.generations {
-            blobs.extend(generation.lesson.map(|lesson| lesson.manifest));
+            blobs.extend(generation.lesson.map(|lesson| lesson.changes.unwrap_or(lesson.manifest)));
         }
+        // The next manifest is compared with the newest, or with the one before if that training begins again.
+        blobs.extend(self.manifests().rev().take(2).map(|(_, manifest)| manifest));
         for generation in self.generations.iter().rev().take(limits::CURVES_GENERATIONS_MAX) {
             blobs.extend(generation.model.and_then(|model| model.curves));
         }

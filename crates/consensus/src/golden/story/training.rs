@@ -112,6 +112,7 @@ impl Story {
             skipped: 0,
             is_cut: false,
             lacks_state: None,
+            changes: None,
         };
         let steps = [
             TrainingStep::Trained(model(0).into()),

@@ -35,7 +35,7 @@ use crate::run::{Contestant, Openings, Play, RunSpec, Score, Stop, Verdict};
 use crate::time::{Moment, Span};
 use crate::training::{
     ByHand, DAY, ForkPoint, GateMode, GateSpec, Initial, MODEL, Order, SpecUpdate, Training,
-    TrainingChange, TrainingSpec, TrainingState, TrainingStep, Trigger, WindowSpec,
+    TrainingChange, TrainingSpec, TrainingState, TrainingStep, Trigger, WindowLines, WindowSpec,
 };
 
 fn id() -> RunId {
@@ -97,6 +97,7 @@ struct Loop {
     bench: Bench,
     chance: Chance,
     held: Vec<(WorkId, Token)>,
+    /// The manifests, and the changes between them.
     manifests: BTreeMap<BlobId, String>,
     /// Of the last window.
     details: String,
@@ -219,7 +220,14 @@ impl Loop {
                     self.manifests.insert(manifest, syllabus.manifest.clone());
                     let details = self.hold(hash(&syllabus.details));
                     self.details.clone_from(&syllabus.details);
-                    syllabus.change(self.training(), manifest, details)
+                    let changes = syllabus.base.map(|base| {
+                        let [old, new] = [base, manifest]
+                            .map(|blob| WindowLines::of(&self.manifests[&blob]).unwrap());
+                        let changes = old.changes_to(&new);
+                        self.manifests.insert(hash(&changes), changes.clone());
+                        self.hold(hash(&changes))
+                    });
+                    syllabus.change(self.training(), manifest, details, changes)
                 }
             };
         self.change(change.clone()).unwrap();

@@ -184,6 +184,7 @@ impl Machine {
             }
             self.generation(id, number)?.lesson = Some(lesson);
             self.grant_to_run(id, Some(lesson.manifest));
+            self.grant_to_run(id, lesson.changes);
             let details = spec.program().env.get("RINGRIFT_WINDOW_INFO");
             self.grant_to_run(id, details.and_then(|word| BlobId::all_in(word).next()));
             self.tell_news(id, number, TrainingNews::Began(lesson.manifest));

@@ -8,6 +8,7 @@ use alloc::vec::Vec;
 use super::parent::TrainerStart;
 use super::window::{WindowExtent, first_unlearnt};
 use super::{Planner, results};
+use crate::command::FORMAT_12;
 use crate::data::{BlobId, DataWord};
 use crate::time::Moment;
 use crate::training::{
@@ -21,6 +22,8 @@ pub struct Syllabus {
     pub manifest: String,
     /// A line of JSON for each of these shards, for the trainer.
     pub details: String,
+    /// The manifest before it, if only the changes from that one should be kept for good.
+    pub base: Option<BlobId>,
     generation: u32,
     start: TrainerStart,
     window: WindowExtent,
@@ -30,9 +33,15 @@ pub struct Syllabus {
 }
 
 impl Syllabus {
-    /// The step that records the lesson and submits its Job, from the digests of the two texts.
+    /// The step that records the lesson and submits its Job, from the digests of the two texts and of the changes from `base`.
     #[must_use]
-    pub fn change(&self, training: &Training, manifest: BlobId, details: BlobId) -> TrainingChange {
+    pub fn change(
+        &self,
+        training: &Training,
+        manifest: BlobId,
+        details: BlobId,
+        changes: Option<BlobId>,
+    ) -> TrainingChange {
         let Self { generation, start, window, begun, samples, .. } = *self;
         let TrainerStart { parent, model, state, lacks_state } = start;
         let WindowExtent { oldest, skipped, positions, is_cut } = window;
@@ -64,6 +73,7 @@ impl Syllabus {
                 skipped,
                 is_cut,
                 lacks_state,
+                changes,
             }),
         );
         TrainingChange::Step { version: training.version, generation, step }
@@ -113,12 +123,23 @@ impl Planner<'_> {
             ),
             manifest,
             details,
+            base: self.base_of_lineage(number, window),
             generation: number,
             start: self.trainer_start(spec)?,
             window,
             begun: self.runs.now,
             samples,
         })
+    }
+
+    /// `None` if the window has no shard in common with the last whole manifest, or if a link to that one is lost.
+    fn base_of_lineage(&self, number: u32, window: WindowExtent) -> Option<BlobId> {
+        let (before, base) = self.training.manifests().rfind(|(older, _)| *older < number)?;
+        let lineage = self.training.lineage(before);
+        let overlaps = lineage.first().is_some_and(|(whole, _)| *whole >= window.oldest);
+        let is_readable =
+            self.has_blob(&base) && lineage.iter().all(|(_, blob)| self.has_blob(blob));
+        (self.format >= FORMAT_12 && overlaps && is_readable).then_some(base)
     }
 
     /// The manifest and the details of a window, without its lost shards.

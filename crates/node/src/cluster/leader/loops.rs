@@ -4,17 +4,18 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ringrift_blobs::data::{Data, Source};
+use ringrift_blobs::data::{Data, DataError, Source};
 use ringrift_consensus::duty::{DutyHealth, clipped, leads, record_incident};
 use ringrift_consensus::{Consensus, aside};
 use ringrift_core::command::{Command, Refusal};
+use ringrift_core::data::BlobId;
 use ringrift_core::event::{Duty, Incident};
 use ringrift_core::id::RunId;
 use ringrift_core::machine::Machine;
 use ringrift_core::plan::optimization::OptimizationPlan;
-use ringrift_core::plan::training::Move;
+use ringrift_core::plan::training::{Move, Syllabus};
 use ringrift_core::time::Span;
-use ringrift_core::training::TrainingState;
+use ringrift_core::training::{TrainingState, WindowLines};
 
 use crate::requests::StepProblems;
 
@@ -22,6 +23,8 @@ use crate::requests::StepProblems;
 const LOOK_PERIOD: Duration = Duration::from_secs(1);
 /// While the log stands still, a paused or complete Training is looked at only this often. A look may read its whole window.
 const REST_MAX: Span = Span::seconds(300);
+/// A training does not wait longer for the manifest before its own, which only saves space.
+const BASE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The shortest pause of idle planners, however many events come.
 const PAUSE_MIN: Duration = Duration::from_millis(10);
 
@@ -132,13 +135,25 @@ async fn of_training(
         Some((Move::Store(syllabus), training)) => {
             let manifest = data.store(syllabus.manifest.as_bytes(), Source::Manifest);
             let details = data.store(syllabus.details.as_bytes(), Source::Manifest);
-            let (manifest, details) = futures::future::try_join(manifest, details)
-                .await
-                .map_err(|error| error.to_string())?;
-            syllabus.change(&training, manifest, details)
+            let stored =
+                futures::future::try_join3(manifest, details, store_changes(data, &syllabus));
+            let (manifest, details, changes) = stored.await.map_err(|error| error.to_string())?;
+            syllabus.change(&training, manifest, details, changes)
         }
     };
     Ok(Some(Command::ChangeTraining { training: id.clone(), change }))
+}
+
+/// Stores the changes from the manifest before; `None` if the whole manifest is to be kept.
+async fn store_changes(data: &Data, syllabus: &Syllabus) -> Result<Option<BlobId>, DataError> {
+    let Some(base) = syllabus.base else { return Ok(None) };
+    let Ok(Ok(old)) = tokio::time::timeout(BASE_TIMEOUT, data.text(base)).await else {
+        return Ok(None);
+    };
+    let new = syllabus.manifest.clone();
+    let changes = aside(move || Some(WindowLines::of(&old)?.changes_to(&WindowLines::of(&new)?)));
+    let Ok(Some(changes)) = changes.await else { return Ok(None) };
+    data.store(changes.as_bytes(), Source::Manifest).await.map(Some)
 }
 
 async fn of_optimization(consensus: &Consensus, id: &RunId) -> Result<Option<Command>, String> {

@@ -60,3 +60,28 @@ fn nothing_trains_before_the_least_positions_or_while_the_trainer_wants_more() {
     assert_eq!(world.given("t.g4.train", "SAMPLES"), Some("4800"));
     assert_eq!(world.given("t.g5.train", "TOTAL_POSITIONS"), Some("1500"));
 }
+
+#[test]
+fn lineage_grows_with_the_new_shards_and_gives_every_manifest_back() {
+    let window = WindowSpec { positions_min: 12_000, positions_max: 12_000 };
+    let mut world = Loop::new(TrainingSpec { window, ..growing(200) }, 1);
+    world.until(|training| training.settled == 60);
+    world.noise = 1;
+    world.change(TrainingChange::Replace { generation: 50, by: None }).unwrap();
+    world.until(|training| training.settled == 100);
+    world.crown(100, 90, true).unwrap();
+    let training = world.rest().clone();
+    for (number, manifest) in training.manifests() {
+        let mut texts =
+            training.lineage(number).into_iter().map(|(_, blob)| &world.manifests[&blob]);
+        let mut lines = WindowLines::of(texts.next().unwrap()).unwrap();
+        texts.for_each(|changes| lines.apply(changes).unwrap());
+        assert_eq!(lines.text(), world.manifests[&manifest], "g{number}");
+    }
+    let kept = BTreeSet::from_iter(training.blobs());
+    assert!((1..=200).flat_map(|it| training.lineage(it)).all(|(_, blob)| kept.contains(&blob)));
+    let bytes: usize =
+        kept.iter().filter_map(|blob| world.manifests.get(blob)).map(String::len).sum();
+    // A line has about 85 bytes, and a window 120 shards.
+    assert!(bytes < 3 * 85 * 600, "{bytes} bytes for 600 shards");
+}
