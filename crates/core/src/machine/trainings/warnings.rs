@@ -5,6 +5,7 @@ use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
 
 use super::repairs::STRAGGLER_FACTOR;
+use crate::limit_usage::NEAR_PERCENT;
 use crate::limits;
 use crate::machine::Machine;
 use crate::queue::pool;
@@ -30,6 +31,7 @@ impl Machine {
             empty_fork(training),
             cut_window(training),
             missing_state(training),
+            few_generations_left(training),
             self.equal_pairs(training),
         ];
         let of_runs =
@@ -180,4 +182,13 @@ fn missing_state(training: &Training) -> Option<String> {
         let finding = Finding::NoState { model: lesson.lacks_state?, parent: lesson.parent };
         Some(format!("in g{number}, {finding}"))
     })
+}
+
+fn few_generations_left(training: &Training) -> Option<String> {
+    let most = limits::GENERATIONS_MAX;
+    let is_near = u64::from(training.settled) * 100 >= u64::from(most) * NEAR_PERCENT;
+    let id = &training.id;
+    (is_near && training.spec.generations == most).then(|| format!(
+        "it ends at g{most}, which is the limit; raise generation.games to get there later, or pause it and go on with `ringrift training start --fork {id} --id NEW`"
+    ))
 }

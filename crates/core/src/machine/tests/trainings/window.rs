@@ -85,3 +85,13 @@ fn lineage_grows_with_the_new_shards_and_gives_every_manifest_back() {
     // A line has about 85 bytes, and a window 120 shards.
     assert!(bytes < 3 * 85 * 600, "{bytes} bytes for 600 shards");
 }
+
+#[test]
+fn near_the_limit_on_generations_it_names_the_remedy() {
+    let world = Loop::new(growing(limits::GENERATIONS_MAX), 1);
+    let warnings = |settled| {
+        let training = Training { settled, ..world.training().clone() };
+        world.bench.machine.training_warnings(&training, Moment(0)).join("\n")
+    };
+    assert!(!warnings(7_999).contains("--fork") && warnings(8_000).contains("--fork t --id"));
+}
