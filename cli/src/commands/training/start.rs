@@ -8,6 +8,7 @@ use std::time::Duration;
 use ringrift_client::Client;
 use ringrift_core::data::BlobId;
 use ringrift_core::id::RunId;
+use ringrift_wire::run::default_queue;
 use ringrift_wire::training::{
     Fork, InitialModel, StartTraining, TrainingAction, TrainingSpec, TrainingSummary,
     TrainingUpdate, merge_diff,
@@ -39,6 +40,11 @@ pub(crate) struct NewTraining {
     /// Its id, instead of that in the file.
     #[arg(long)]
     id: Option<RunId>,
+    /// The queue of its runs; it must exist [default: that of the file, else RINGRIFT_QUEUE, else `default`].
+    #[arg(long)]
+    queue: Option<String>,
+    #[arg(long, env = "RINGRIFT_QUEUE", hide = true)]
+    queue_of_environment: Option<String>,
     /// Its seed, instead of that in the file.
     #[arg(long)]
     seed: Option<u64>,
@@ -138,6 +144,12 @@ impl NewTraining {
         }
         if let Some(id) = &self.id {
             read.start.training_id = id.to_string();
+        }
+        let names_none = read.start.queue == default_queue() && self.path().is_some();
+        let of_environment =
+            self.queue_of_environment.as_ref().filter(|name| names_none && !name.is_empty());
+        if let Some(queue) = self.queue.as_ref().or(of_environment) {
+            read.start.queue.clone_from(queue);
         }
         read.start.spec.seed = self.seed.unwrap_or(read.start.spec.seed);
         let paths = Vec::from_iter(self.games.iter().chain(&self.model).chain(&self.state));

@@ -466,6 +466,7 @@ class Client:
         games: Iterable[Union[str, os.PathLike[str]]] = (),
         positions_before: Optional[int] = None,
         upload: Union[str, os.PathLike[str], None] = None,
+        queue: Optional[str] = None,
     ) -> TrainingRun:
         """Uploads the directory of a `Training` or of its file, and starts it. A repeat only returns that Training.
 
@@ -475,11 +476,14 @@ class Client:
         - `model`: the path or digest of the first model; `state`: of its trainer's state; `games`: those of existing shards.
         - `positions_before`: the positions that were played elsewhere, without those of `games`.
         - `upload`: the project's directory, if the file lies in a subdirectory of it.
+        - `queue`: by default that of the `Training`, else that of `RINGRIFT_QUEUE`.
         """
         if isinstance(games, (int, str, os.PathLike)):
             raise invalid("games", 'must be a list of shards; the size of a generation is settings={"games": N}')
         request = submission.uploaded(self._agents, loop, upload)
         training = self.training(training_id or request["training_id"])
+        if queue is not None or request.get("queue", "default") == "default":
+            request["queue"] = queue_of(queue)
         declared = request["spec"]
         if positions_before is not None:
             declared["initial"] = {**declared.get("initial", {}), "positions_before": positions_before}

@@ -77,8 +77,35 @@ pub(super) async fn admit(
     grant(requests, Some(pool), lacking).await
 }
 
+/// Refuses a Training of a queue's token that names a blob of others. The queue could read it afterwards.
+pub(super) async fn admit_training(
+    requests: &Requests,
+    spec: &(impl serde::Serialize + Sync),
+) -> Result<(), Failure> {
+    let Some(own) = own_queue().filter(|own| pool::namespace_in(own).is_none()) else {
+        return Ok(());
+    };
+    let text = serde_json::to_string(spec).map_err(|error| Failure::internal(error.to_string()))?;
+    let facts = requests.view(Machine::freeze).await?;
+    let foreign = requests.compute(move || {
+        let catalog = facts.catalog();
+        let known = BlobId::all_in(&text).filter(|id| catalog.blobs().contains_key(id));
+        let mut of_others = known.filter(|id| !catalog.belongs_to(&own, id)).peekable();
+        of_others.peek()?;
+        let outputs = facts.outputs_of(&own);
+        of_others.find(|id| !outputs.contains(id))
+    });
+    match foreign.await? {
+        Some(id) => Err(Failure::invalid("data", DataError::Unknown(id).to_string())),
+        None => Ok(()),
+    }
+}
+
 /// [`admit`] for a submission, which must not fork the Training of another namespace either.
 pub(super) async fn admit_run(requests: &Requests, submit: &Submit) -> Result<(), Failure> {
+    if let RunSpec::Training(spec) = &submit.spec {
+        admit_training(requests, spec).await?;
+    }
     let Some(pool) = submit.pool.as_deref() else { return Ok(()) };
     if !is_on(requests) {
         return Ok(());

@@ -34,7 +34,8 @@ pub(super) fn find(machine: &Machine, id: &RunId) -> Result<Arc<Training>, Failu
             format!("the Training {id} is not known; `ringrift training ls` lists them"),
         )
     };
-    machine.trainings().get(id).cloned().ok_or_else(|| unknown().at("training_id"))
+    let visible = machine.trainings().get(id).filter(|_| isolation::may_see(machine, id));
+    visible.cloned().ok_or_else(|| unknown().at("training_id"))
 }
 
 async fn summary(requests: &Requests, id: &RunId) -> Answer<TrainingSummary> {
@@ -52,6 +53,7 @@ pub(crate) async fn start(
     JsonBody(StartTraining { training_id, queue, mut spec }): JsonBody<StartTraining>,
 ) -> Answer<TrainingSummary> {
     let requests = Arc::clone(&app.requests);
+    isolation::admit_training(&requests, &spec).await?;
     books::index_gate(&app, "spec.gate.", &mut spec).await?;
     let id: RunId = convert::id("training_id", &training_id)?;
     let spec = convert::training::spec(&id, spec)
@@ -201,6 +203,7 @@ pub(crate) async fn order(
     let training = requests.view(|machine| find(machine, &id)).await??;
     if let TrainingAction::Update(update) = &mut action {
         let pool = training.spec.pools().next();
+        isolation::admit_training(&requests, update).await?;
         isolation::admit(&requests, &training.queue, pool, update).await?;
         if let Some(whole) = &mut update.spec {
             let book = books::index_gate(&app, "gate.", whole).await?;

@@ -20,7 +20,7 @@ use crate::queue::artifact::Artifact;
 use crate::queue::item::{NewItem, Predecessor};
 use crate::queue::pool;
 use crate::queue::resources::ReportedBy;
-use crate::training::TrainingChange;
+use crate::training::{TrainingChange, TrainingStep};
 
 /// The callers that caused events, runs and sessions.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -145,25 +145,33 @@ impl Machine {
         }
     }
 
-    /// A namespace may steer its Trainings. They begin and end with their objects.
+    /// A queue may start and steer its Trainings. Those of a namespace begin and end with their objects, and only the namespace
+    /// may change the code that runs in its pools.
     fn may_steer(&self, own: &QueueName, training: &RunId, change: &TrainingChange) -> bool {
-        let is_allowed = match change {
-            TrainingChange::Update(update) => {
-                update.spec.pools().all(|pool| pool::is_in(own, Some(pool)))
+        let is_queue = pool::namespace_in(own).is_none();
+        let is_own = self.facts.trainings.contains_key(training) && self.has_run_in(own, training);
+        let has_pool = self.scope_of(training).is_some();
+        match change {
+            TrainingChange::Start { queue, spec, owner } => {
+                is_queue && queue == own && owner.is_none() && spec.pools().next().is_none()
             }
+            TrainingChange::Update(update) if is_queue => {
+                is_own && !has_pool && update.spec.pools().next().is_none()
+            }
+            TrainingChange::Update(update) => {
+                is_own && update.spec.pools().all(|pool| pool::is_in(own, Some(pool)))
+            }
+            TrainingChange::Forget => is_own && is_queue && !has_pool,
             TrainingChange::Pause
             | TrainingChange::Resume { .. }
             | TrainingChange::Crown { .. }
             | TrainingChange::Replay { .. }
             | TrainingChange::Replace { .. }
             | TrainingChange::DropGames { .. }
-            | TrainingChange::Retrain { .. } => true,
-            TrainingChange::Start { .. }
-            | TrainingChange::Step { .. }
-            | TrainingChange::Forget
-            | TrainingChange::Discard => false,
-        };
-        is_allowed && self.scope_of(training).as_ref() == Some(own)
+            | TrainingChange::Retrain { .. }
+            | TrainingChange::Step { step: TrainingStep::Skip, .. } => is_own,
+            TrainingChange::Step { .. } | TrainingChange::Discard => false,
+        }
     }
 
     fn exceeds_share(&self, runner: &str, command: &Command) -> bool {

@@ -76,4 +76,4 @@ def start(
     # The command line stores directories, and keeps thousands of shards alive until the Training refers to them.
     with tempfile.NamedTemporaryFile(suffix=".json") as file:
         Path(file.name).write_bytes(encode(request))
-        return json.loads(blobs.run_cli(agents, "training", "start", "--json", file.name, *flags))
+        return json.loads(blobs.run_cli(agents, "training", "start", "--json", file.name, *flags, RINGRIFT_QUEUE=""))
