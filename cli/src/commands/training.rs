@@ -3,6 +3,7 @@
 mod assignment;
 mod compare;
 mod curves;
+mod import;
 mod manifest;
 mod metrics;
 mod model;
@@ -281,11 +282,10 @@ async fn entry(
 ) -> Result<TrainingAction, Failure> {
     let generations = status(client, id, usize::MAX).await?.generations;
     let spec = spec(client, id, None).await?;
-    if state.is_some() && !spec.train.state {
-        return Err(Failure::usage(format!("--state needs train.state, which {id} does not set")));
-    }
+    import::check_state(state.as_deref(), &spec)?;
     let paths = Vec::from_iter(state.iter().chain([&model]));
-    let mut digests = start::import(client, &paths, &spec).await?;
+    import::measure(&paths)?;
+    let mut digests = import::upload(client, &paths, &spec).await?;
     let digest = digests.pop().unwrap_or_default();
     if let Some(known) = generations.iter().find(|it| it.model.as_ref() == Some(&digest)) {
         return Err(Failure::failed(format!(

@@ -21,9 +21,9 @@ use crate::middleware::{auth, forward};
 use crate::pages::{self, login};
 use crate::v1::{
     self, access, admin, artifacts, backup, claims, cluster, curves, data, elo, events, games,
-    gossip, health, isolation, join, limit_usage, locks, logs, members, metrics, modes, namespaces,
-    notify, optimizations, pools, provenance, queue, queue_settings, raft, relay, reports, runs,
-    sessions, stream, swim, tasks, trainings, uploads, wanted, work,
+    gossip, health, imports, isolation, join, limit_usage, locks, logs, members, metrics, modes,
+    namespaces, notify, optimizations, pools, provenance, queue, queue_settings, raft, relay,
+    reports, runs, sessions, stream, swim, tasks, trainings, uploads, wanted, work,
 };
 
 type Methods = UtoipaMethodRouter<AppState>;
@@ -213,6 +213,7 @@ fn data_and_loops(t: &RouteTable) -> OpenApiRouter<AppState> {
         .routes(t.leader(routes!(trainings::start, trainings::list)))
         .routes(t.leader(routes!(trainings::show, trainings::forget)))
         .routes(t.leader(routes!(claims::programs)))
+        .routes(t.leader(routes!(imports::check)))
         .routes(t.leader(routes!(trainings::order)))
         .routes(t.leader(routes!(trainings::spec)))
         .routes(t.leader(routes!(trainings::metrics)))

@@ -14,6 +14,7 @@ pub(crate) mod events;
 pub(crate) mod games;
 pub(crate) mod gossip;
 pub(crate) mod health;
+pub(crate) mod imports;
 pub(crate) mod isolation;
 pub(crate) mod join;
 pub(crate) mod limit_usage;

@@ -37,6 +37,20 @@ pub struct StartTraining {
     pub spec: TrainingSpec,
 }
 
+/// Body and reply of `POST /imports/check`: a start whose files are not uploaded yet.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ImportPlan {
+    /// The start, with any digest for the first model and its state, and with one in `initial.games` if it has shards.
+    pub start: StartTraining,
+    /// The number of its shards.
+    pub shards: usize,
+    /// The files and directories to upload.
+    pub uploads: usize,
+    /// Their bytes together.
+    pub bytes: u64,
+}
+
 words! {
     /// The phase of a Training.
     pub enum TrainingPhase {

@@ -75,6 +75,7 @@ async fn each_role_is_refused_all_changes_but_its_own() {
                 "/data",
                 "/notify",
                 "/trainings",
+                "/imports/check",
                 "/optimizations",
                 "/cmaes",
                 "/training/start",

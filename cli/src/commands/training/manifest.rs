@@ -8,8 +8,8 @@ use ringrift_core::queue::process::SECRET;
 use ringrift_wire::manifest;
 use serde_json::{Value, json};
 
-use super::python;
 use super::start::NewTraining;
+use super::{import, python};
 use crate::input::program::key_value;
 use crate::output::{self, Failure};
 
@@ -45,8 +45,9 @@ pub(super) async fn run(
     flags: &ManifestFlags,
     json: bool,
 ) -> Result<ExitCode, Failure> {
-    let mut start = flags.new.read(client).await?.start;
+    let mut start = flags.new.read(client, false).await?.start;
     let spec = &mut start.spec;
+    import::list_many_games(client, &mut spec.initial).await?;
     if python::file_of(spec).is_some() {
         python::forget_interpreter(spec);
     }

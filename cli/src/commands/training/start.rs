@@ -1,29 +1,26 @@
 //! `ringrift training start`.
 
-use std::cell::RefCell;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use std::time::Duration;
 
-use ringrift_client::Client;
+use ringrift_client::{Client, ClientError};
 use ringrift_core::data::BlobId;
 use ringrift_core::id::RunId;
+use ringrift_core::limits;
+use ringrift_wire::manifest::Spelling;
+use ringrift_wire::problem::Code;
 use ringrift_wire::run::default_queue;
 use ringrift_wire::training::{
-    Fork, InitialModel, StartTraining, TrainingAction, TrainingSpec, TrainingSummary,
+    Fork, ImportPlan, InitialModel, StartTraining, TrainingAction, TrainingSpec, TrainingSummary,
     TrainingUpdate, merge_diff,
 };
 use serde_json::json;
 
 use super::source::{SpecFlags, TrainingFile};
-use super::{assignment, generation, order, python, spec, status, view, watch};
+use super::{assignment, generation, import, order, python, spec, status, view, watch};
 use crate::input::file;
 use crate::input::program::key_value;
 use crate::output::{self, Failure, print};
-use crate::transfer;
-
-/// Blobs that no Training needs yet last ten minutes, so a long import renews them this often.
-const RENEWAL_PERIOD: Duration = Duration::from_secs(60);
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct NewTraining {
@@ -56,16 +53,19 @@ pub(crate) struct NewTraining {
     state: Option<PathBuf>,
     /// Begin with these games in the replay buffer. Each file, directory or digest is one shard, as
     /// self-play writes it.
-    #[arg(long, value_name = "PATH", num_args = 1..)]
+    #[arg(long, value_name = "PATH", num_args = 1.., group = "shards")]
     games: Vec<PathBuf>,
+    /// The same from a file with a path in each line, for more than a command line can hold.
+    #[arg(long, value_name = "FILE", group = "shards")]
+    games_from: Option<PathBuf>,
     /// The positions in all of --games [default: each shard counts like one of the first generation].
-    #[arg(long, value_name = "COUNT", requires = "games")]
+    #[arg(long, value_name = "COUNT", requires = "shards")]
     positions: Option<u64>,
     /// The positions that were played elsewhere, without those of --games. They count for the size of the replay buffer.
     #[arg(long, value_name = "COUNT")]
     positions_before: Option<u64>,
     /// Begin with the model and the games of this Training, and without a file also with its spec.
-    #[arg(long, value_name = "TRAINING", conflicts_with = "games")]
+    #[arg(long, value_name = "TRAINING", conflicts_with = "shards")]
     fork: Option<RunId>,
     /// The generation to fork, such as `g7` [default: the champion, with all games].
     #[arg(long, value_name = "MODEL", value_parser = generation, requires = "fork")]
@@ -135,7 +135,12 @@ impl NewTraining {
         Ok(())
     }
 
-    pub(super) async fn read(&self, client: &Client) -> Result<TrainingFile, Failure> {
+    /// Uploads all that the flags name. If it `starts`, the cluster is asked first whether it would accept the Training.
+    pub(super) async fn read(
+        &self,
+        client: &Client,
+        starts: bool,
+    ) -> Result<TrainingFile, Failure> {
         let mut read = self.source(client).await?;
         let assignments = [self.first_assignment().as_slice(), &self.assignments].concat();
         if !assignments.is_empty() {
@@ -152,75 +157,83 @@ impl NewTraining {
             read.start.queue.clone_from(queue);
         }
         read.start.spec.seed = self.seed.unwrap_or(read.start.spec.seed);
-        let paths = Vec::from_iter(self.games.iter().chain(&self.model).chain(&self.state));
-        let mut games = import(client, &paths, &read.start.spec).await?;
-        let state = games.pop_if(|_| self.state.is_some());
-        let model = games.pop_if(|_| self.model.is_some());
+        let games = self.games_from.as_deref().map_or(Ok(self.games.clone()), import::listed)?;
+        if games.len() > limits::WINDOW_SHARDS_MAX {
+            return Err(Failure::usage(format!(
+                "a Training can begin with {} shards, not {}; give the newest, and count the others in --positions-before",
+                limits::WINDOW_SHARDS_MAX,
+                games.len()
+            )));
+        }
+        import::check_state(self.state.as_deref(), &read.start.spec)?;
+        let paths = Vec::from_iter(games.iter().chain(&self.model).chain(&self.state));
+        let (uploads, bytes) = import::measure(&paths)?;
+        if uploads > 0 {
+            let mut start = read.start.clone();
+            let placeholders = paths.len() - games.len().saturating_sub(1);
+            let placeholders = vec![BlobId([0; 32]).to_string(); placeholders];
+            self.fill(&mut start.spec.initial, &start.training_id, placeholders)?;
+            if starts {
+                let plan = ImportPlan { start, shards: games.len(), uploads, bytes };
+                self.check(client, plan, &read.spelling).await?;
+            }
+        }
+        let digests = import::upload(client, &paths, &read.start.spec).await?;
         for initial in [&mut read.start.spec.initial, &mut read.declared.initial] {
-            self.fork_into(initial, &read.start.training_id)?;
-            if model.is_some() {
-                initial.program = None;
-                initial.model = model.clone();
-                initial.state = state.clone();
-            }
-            initial.positions_before = self.positions_before.or(initial.positions_before);
-            if !games.is_empty() {
-                initial.games = games.clone();
-                initial.positions = self.positions;
-            }
-            if initial.program.is_none()
-                && initial.model.is_none()
-                && initial.fork.is_none()
-                && self.path().is_some_and(python::is_python)
-            {
-                let text =
-                    "there is no first model; add a function with @loop.init, or pass --model";
-                return Err(Failure::usage(text.to_owned()));
-            }
+            self.fill(initial, &read.start.training_id, digests.clone())?;
         }
         Ok(read)
     }
+
+    /// `digests` are those of the shards, the model and the state.
+    fn fill(
+        &self,
+        initial: &mut InitialModel,
+        id: &str,
+        mut digests: Vec<String>,
+    ) -> Result<(), Failure> {
+        self.fork_into(initial, id)?;
+        if self.model.is_some() {
+            initial.program = None;
+            initial.state = digests.pop_if(|_| self.state.is_some());
+            initial.model = digests.pop();
+        }
+        initial.positions_before = self.positions_before.or(initial.positions_before);
+        if !digests.is_empty() {
+            initial.games = digests;
+            initial.games_list = None;
+            initial.positions = self.positions;
+        }
+        let has_model =
+            initial.program.is_some() || initial.model.is_some() || initial.fork.is_some();
+        if !has_model && self.path().is_some_and(python::is_python) {
+            let text = "there is no first model; add a function with @loop.init, or pass --model";
+            return Err(Failure::usage(text.to_owned()));
+        }
+        Ok(())
+    }
+
+    async fn check(
+        &self,
+        client: &Client,
+        mut plan: ImportPlan,
+        spelling: &Spelling,
+    ) -> Result<(), Failure> {
+        let mut reply = client.post::<_, ImportPlan>("/imports/check", &plan).await;
+        if reply.as_ref().is_err_and(is_of_taken_id) {
+            self.flags.activate(&mut plan.start.spec);
+            reply = client.post("/imports/check", &plan).await;
+        }
+        match reply {
+            // Older agents lack the route.
+            Err(error) if error.problem().is_some_and(|it| it.code == Code::NotFound) => Ok(()),
+            reply => reply.map(drop).map_err(|error| file::respelled(error, spelling)),
+        }
+    }
 }
 
-/// Uploads models and shards, and returns their digests. The blobs of `spec` stay meanwhile.
-pub(super) async fn import(
-    client: &Client,
-    paths: &[&PathBuf],
-    spec: &TrainingSpec,
-) -> Result<Vec<String>, Failure> {
-    let words = spec.upload.iter().chain(&spec.play.argv);
-    let code = words.filter_map(|it| it.trim_start_matches("ringrift-data:").parse().ok());
-    let stored = RefCell::new(Vec::<BlobId>::from_iter(code));
-    let mut storing = std::pin::pin!(async {
-        let mut digests = Vec::new();
-        for path in paths {
-            let digest = put(client, path).await?;
-            stored.borrow_mut().push(digest);
-            digests.push(digest.to_string());
-        }
-        Ok::<_, Failure>(digests)
-    });
-    loop {
-        if let Ok(digests) = tokio::time::timeout(RENEWAL_PERIOD, &mut storing).await {
-            return digests;
-        }
-        let blobs = stored.borrow().clone();
-        client.missing_blobs(&blobs).await?;
-    }
-}
-
-async fn put(client: &Client, path: &Path) -> Result<BlobId, Failure> {
-    if let Ok(digest) = path.to_string_lossy().parse() {
-        return Ok(digest);
-    }
-    match path.metadata().map_err(|error| file::unreadable(path, &error.to_string()))? {
-        metadata if metadata.is_dir() => crate::project::put_directory(client, path).await,
-        metadata if metadata.is_file() => {
-            let blob = transfer::put_file(client, path, metadata.len(), "").await?;
-            blob.digest.parse().map_err(Failure::failed)
-        }
-        _ => Err(file::unreadable(path, "it is not a regular file or a directory")),
-    }
+fn is_of_taken_id(error: &ClientError) -> bool {
+    error.problem().is_some_and(|problem| problem.field.as_deref() == Some("training_id"))
 }
 
 pub(super) async fn run(
@@ -229,12 +242,11 @@ pub(super) async fn run(
     wait: bool,
     json: bool,
 ) -> Result<ExitCode, Failure> {
-    let TrainingFile { start: plain, declared, spelling } = new.read(client).await?;
+    let TrainingFile { start: plain, declared, spelling } = new.read(client, true).await?;
     let mut start = plain.clone();
     new.flags.activate(&mut start.spec);
     let mut reply = client.post::<_, TrainingSummary>("/trainings", &start).await;
-    let problem = reply.as_ref().err().and_then(|it| it.problem());
-    if start != plain && problem.is_some_and(|it| it.field.as_deref() == Some("training_id")) {
+    if start != plain && reply.as_ref().is_err_and(is_of_taken_id) {
         // The same file attaches to a Training that was started outside of this environment.
         start = plain;
         reply = client.post("/trainings", &start).await;

@@ -21,7 +21,7 @@ use ringrift_wire::run::{
     RunList, RunQuery, RunSpec as WireSpec, RunStatus, RunsQuery, Submit, SubmitOutcome, Submitted,
 };
 
-use super::{books, isolation, tables};
+use super::{books, imports, isolation, tables};
 use crate::AppState;
 use crate::middleware::body::{JsonBody, UrlQuery};
 use crate::middleware::reply::Answer;
@@ -75,11 +75,17 @@ pub(crate) async fn replace(
 /// `replacement` is as in [`SubmissionOrigin`].
 async fn register(
     app: AppState,
-    submit: Submit,
+    mut submit: Submit,
     replacement: Option<SessionSlot>,
 ) -> Answer<Submitted> {
     let requests = Arc::clone(&app.requests);
     isolation::admit_run(&requests, &submit).await?;
+    if let WireSpec::Training(spec) = &mut submit.spec
+        && spec.initial.games_list.is_some()
+    {
+        imports::expand(&app, "spec.training.initial.games_list", &mut spec.initial).await?;
+        isolation::admit_run(&requests, &submit).await?;
+    }
     let Submit { run_id, queue, owner, cluster_id, after, pool, train_pool, mut spec } = submit;
     let run = convert::id("run_id", &run_id)?;
     let owner = owner.map(|owner| convert::id("owner", &owner)).transpose()?;

@@ -8,7 +8,7 @@ use ringrift_core::command::{Command, FORMAT_10, Reply};
 use ringrift_core::id::RunId;
 use ringrift_core::machine::Machine;
 use ringrift_core::run::{Play, RunSpec, TournamentSpec, opening};
-use ringrift_core::training::{Training, TrainingChange};
+use ringrift_core::training::{Training, TrainingChange, TrainingSpec as StoredSpec};
 use ringrift_node::requests::failure::Failure;
 use ringrift_node::requests::session::SessionSlot;
 use ringrift_node::requests::{Requests, caller, convert};
@@ -19,7 +19,7 @@ use ringrift_wire::training::{
     TrainingMatch, TrainingQuery, TrainingSpec, TrainingStatus, TrainingSummary,
 };
 
-use super::{books, isolation, runs};
+use super::{books, imports, isolation, runs};
 use crate::AppState;
 use crate::middleware::body::{JsonBody, UrlQuery};
 use crate::middleware::reply::Answer;
@@ -42,6 +42,22 @@ async fn summary(requests: &Requests, id: &RunId) -> Answer<TrainingSummary> {
     Ok(Json(convert::training::summary(&*requests.view(|machine| find(machine, id)).await??)))
 }
 
+/// The stored form of a new Training's spec, if the caller may use all that it names.
+pub(super) async fn admitted(
+    app: &AppState,
+    id: &RunId,
+    mut spec: TrainingSpec,
+) -> Result<StoredSpec, Failure> {
+    isolation::admit_training(&app.requests, &spec).await?;
+    if spec.initial.games_list.is_some() {
+        imports::expand(app, "spec.initial.games_list", &mut spec.initial).await?;
+        isolation::admit_training(&app.requests, &spec).await?;
+    }
+    books::index_gate(app, "spec.gate.", &mut spec).await?;
+    convert::training::spec(id, spec)
+        .map_err(|failure| failure.rename(|field| format!("spec.{field}")))
+}
+
 /// Starts a Training. The same one under the same id again is harmless.
 #[utoipa::path(
     post, path = "/trainings", operation_id = "training_start", tag = "trainings",
@@ -50,14 +66,11 @@ async fn summary(requests: &Requests, id: &RunId) -> Answer<TrainingSummary> {
 )]
 pub(crate) async fn start(
     State(app): State<AppState>,
-    JsonBody(StartTraining { training_id, queue, mut spec }): JsonBody<StartTraining>,
+    JsonBody(StartTraining { training_id, queue, spec }): JsonBody<StartTraining>,
 ) -> Answer<TrainingSummary> {
     let requests = Arc::clone(&app.requests);
-    isolation::admit_training(&requests, &spec).await?;
-    books::index_gate(&app, "spec.gate.", &mut spec).await?;
     let id: RunId = convert::id("training_id", &training_id)?;
-    let spec = convert::training::spec(&id, spec)
-        .map_err(|failure| failure.rename(|field| format!("spec.{field}")))?;
+    let spec = admitted(&app, &id, spec).await?;
     let change = TrainingChange::Start {
         queue: convert::id("queue", &queue)?,
         spec: Box::new(spec),

@@ -110,6 +110,12 @@ impl Machine {
         spec
     }
 
+    /// The blobs that the catalog can still take.
+    #[must_use]
+    pub fn room_for_blobs(&self) -> usize {
+        self.catalog_limits().blobs.saturating_sub(self.facts.catalog.blobs().len())
+    }
+
     fn is_catalog_full(&self) -> bool {
         self.catalog_usages().iter().any(LimitUsage::is_reached)
     }

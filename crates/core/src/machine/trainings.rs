@@ -256,13 +256,17 @@ impl Machine {
         self.record(Event::OfTraining { training: id.clone(), generation, news });
     }
 
-    fn start_training(
-        &mut self,
+    /// The first generation of a Training that could start now; `None` if the same one exists. It does not look at blobs.
+    ///
+    /// # Errors
+    /// The refusal of its start.
+    pub fn check_start(
+        &self,
         id: &RunId,
         queue: &QueueName,
         spec: &TrainingSpec,
         owner: Option<&Owner>,
-    ) -> Result<Reply, Refusal> {
+    ) -> Result<Option<Generation>, Refusal> {
         if let Some(known) = self.facts.trainings.get(id) {
             let mut own =
                 [&known.spec, known.spec_at(0)].into_iter().chain(known.declared.as_deref());
@@ -272,9 +276,7 @@ impl Machine {
             } else {
                 "belongs to a Training with another spec. Choose another id, and give the old champion as initial.model"
             };
-            return is_same
-                .then_some(Reply::RunAccepted { fresh: false })
-                .ok_or_else(|| invalid("training_id", problem));
+            return is_same.then_some(None).ok_or_else(|| invalid("training_id", problem));
         }
         if Stage::Rate(limits::GENERATIONS_MAX).run(id, limits::GENERATIONS_MAX).is_none() {
             return Err(invalid(
@@ -290,7 +292,19 @@ impl Machine {
             ));
         }
         self.check_room(queue, 0)?;
-        let first = self.first_generation(queue, spec)?;
+        self.first_generation(queue, spec).map(Some)
+    }
+
+    fn start_training(
+        &mut self,
+        id: &RunId,
+        queue: &QueueName,
+        spec: &TrainingSpec,
+        owner: Option<&Owner>,
+    ) -> Result<Reply, Refusal> {
+        let Some(first) = self.check_start(id, queue, spec, owner)? else {
+            return Ok(Reply::RunAccepted { fresh: false });
+        };
         let positions_before =
             self.inherited_positions(spec, &first).saturating_add(spec.positions_before);
         let shards = first.played.iter().flat_map(|it| it.shards.iter().copied());

@@ -157,6 +157,9 @@ pub struct InitialModel {
     /// The digests of existing shards, oldest first, at most 50,000. They leave the replay buffer as generation 0.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub games: Vec<String>,
+    /// Instead of `games`: the digest of a blob that has a line with each of those digests.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub games_list: Option<String>,
     /// The positions of all those shards. By default each counts like a shard of generation 1.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub positions: Option<u64>,

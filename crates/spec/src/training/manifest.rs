@@ -208,6 +208,10 @@ pub struct Initial {
     )]
     #[schemars(extend("x-kubernetes-list-type" = "atomic"))]
     pub games: Vec<String>,
+    /// Instead of `games`: the digest of a blob that has a line with each of those digests, up to 50,000.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 71), regex(pattern = r"^blake3:[0-9a-f]{64}$"))]
+    pub games_list: Option<String>,
     /// The positions in all of `games`. By default each shard counts like one of the first generation.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = POSITIONS_MAX))]

@@ -117,6 +117,7 @@ pub const ROUTES: &[Route] = &[
     route("POST", "/gossip/anti-entropy", &[Operate], Harmless),
     route("POST", "/gossip/facts", &[Peer], Never),
     route("GET", "/health", &[Open], Harmless),
+    route("POST", "/imports/check", &[SubmitInQueue], Harmless),
     route("POST", "/improvement/start", &[Submit], WithRunId),
     route("GET", "/improvement/status", &[View], Harmless),
     route("GET", "/join", &[Open], Harmless),

@@ -66,14 +66,15 @@ def start(
     """Returns the Training's summary."""
     if model is None and not request["spec"].get("initial", {}).keys() & {"program", "model", "fork"}:
         raise invalid("model", "must be given, or a function with @loop.init must write the first one")
-    flags = [f"--games={os.fspath(shard)}" for shard in games]
-    if model is not None:
-        flags.append(f"--model={os.fspath(model)}")
-    if state is not None:
-        flags.append(f"--state={os.fspath(state)}")
-    if not flags:
+    shards = "".join(f"{os.fspath(shard)}\n" for shard in games)
+    flags = [f"--{name}={os.fspath(path)}" for name, path in (("model", model), ("state", state)) if path is not None]
+    if not flags and not shards:
         return agents.post("/trainings", request)
     # The command line stores directories, and keeps thousands of shards alive until the Training refers to them.
-    with tempfile.NamedTemporaryFile(suffix=".json") as file:
-        Path(file.name).write_bytes(encode(request))
-        return json.loads(blobs.run_cli(agents, "training", "start", "--json", file.name, *flags, RINGRIFT_QUEUE=""))
+    with tempfile.TemporaryDirectory(prefix="ringrift-") as directory:
+        file, listing = Path(directory, "training.json"), Path(directory, "games")
+        file.write_bytes(encode(request))
+        if shards:
+            listing.write_text(shards, encoding="utf-8")
+            flags.append(f"--games-from={listing}")
+        return json.loads(blobs.run_cli(agents, "training", "start", "--json", str(file), *flags, RINGRIFT_QUEUE=""))

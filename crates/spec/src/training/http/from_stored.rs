@@ -124,6 +124,7 @@ pub fn initial(spec: &TrainingSpec) -> http::InitialModel {
         model,
         state: spec.initial_state.map(String::from),
         games: Vec::new(),
+        games_list: None,
         positions: None,
         positions_before: Some(spec.positions_before).filter(|count| *count > 0),
         fork,

@@ -91,7 +91,16 @@ impl From<http::When> for When {
 
 impl From<http::InitialModel> for Initial {
     fn from(
-        http::InitialModel { program, model, state, games, positions, positions_before, fork }: http::InitialModel,
+        http::InitialModel {
+            program,
+            model,
+            state,
+            games,
+            games_list,
+            positions,
+            positions_before,
+            fork,
+        }: http::InitialModel,
     ) -> Self {
         let program = program.map(Program::from).map(|it| {
             (Some(it.command), it.env, it.persistent, it.max_attempts, it.task_timeout_seconds)
@@ -112,6 +121,7 @@ impl From<http::InitialModel> for Initial {
             model,
             state,
             games,
+            games_list,
             positions,
             positions_before,
             fork,

@@ -116,6 +116,7 @@ impl Initial {
             model,
             state,
             games,
+            games_list,
             positions,
             positions_before,
             fork,
@@ -141,7 +142,16 @@ impl Initial {
             generation,
             play_on: play_on.unwrap_or_default(),
         });
-        Ok(http::InitialModel { program, model, state, games, positions, positions_before, fork })
+        Ok(http::InitialModel {
+            program,
+            model,
+            state,
+            games,
+            games_list,
+            positions,
+            positions_before,
+            fork,
+        })
     }
 }
 

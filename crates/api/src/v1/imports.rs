@@ -1,0 +1,126 @@
+//! The models and games that a Training begins with.
+
+use axum::Json;
+use axum::extract::State;
+use ringrift_core::command::Command;
+use ringrift_core::data::{BlobId, UploadUsage};
+use ringrift_core::id::{QueueName, RunId};
+use ringrift_core::limits;
+use ringrift_core::machine::Machine;
+use ringrift_core::training::{Initial, TrainingChange, TrainingSpec};
+use ringrift_node::requests::failure::Failure;
+use ringrift_node::requests::{caller, convert};
+use ringrift_wire::problem::{Code, Problem};
+use ringrift_wire::training::{ImportPlan, InitialModel, StartTraining};
+
+use super::{isolation, trainings};
+use crate::AppState;
+use crate::middleware::body::JsonBody;
+use crate::middleware::reply::Answer;
+
+/// A line with a digest, and room for its end.
+const LIST_LINE_BYTES_MAX: u64 = 80;
+
+/// Refuses a start as `POST /trainings` would after the upload of its model and games. It changes nothing.
+#[utoipa::path(
+    post, path = "/imports/check", operation_id = "import_check", tag = "trainings",
+    request_body = ImportPlan,
+    responses((status = 200, body = ImportPlan), (status = "default", body = Problem))
+)]
+pub(crate) async fn check(
+    State(app): State<AppState>,
+    JsonBody(plan): JsonBody<ImportPlan>,
+) -> Answer<ImportPlan> {
+    let StartTraining { training_id, queue, spec } = plan.start.clone();
+    let id: RunId = convert::id("training_id", &training_id)?;
+    let queue: QueueName = convert::id("queue", &queue)?;
+    let mut spec = trainings::admitted(&app, &id, spec).await?;
+    if plan.shards > limits::WINDOW_SHARDS_MAX {
+        let problem = format!("may have {} shards, not {}", limits::WINDOW_SHARDS_MAX, plan.shards);
+        return Err(Failure::invalid("spec.initial.games", problem));
+    }
+    let checked = app.requests.view(|machine| {
+        if let Some(caller) = caller::current() {
+            let change = TrainingChange::Start {
+                queue: queue.clone(),
+                spec: spec.clone().into(),
+                owner: None,
+            };
+            let start = Command::ChangeTraining { training: id.clone(), change };
+            let allowed = machine.check_rights(&caller, &start);
+            allowed.map_err(|text| Failure::problem(Code::Forbidden, text))?;
+        }
+        if let Some(known) = machine.trainings().get(&id) {
+            take_imports(&mut spec, known.spec_at(0), plan.shards);
+        }
+        let is_new = machine.check_start(&id, &queue, &spec, None)?.is_some();
+        if is_new { check_room(machine, &plan) } else { Ok(()) }
+    });
+    checked.await??;
+    Ok(Json(plan))
+}
+
+/// The files may be those with which the Training has started.
+fn take_imports(spec: &mut TrainingSpec, first: &TrainingSpec, shards: usize) {
+    if let (Initial::Model(own), Initial::Model(model)) = (&mut spec.initial, &first.initial) {
+        *own = *model;
+    }
+    spec.initial_state = spec.initial_state.map(|own| first.initial_state.unwrap_or(own));
+    if let (Some(own), Some(imported)) = (&mut spec.imported, &first.imported)
+        && imported.shards.len() == shards
+    {
+        own.shards.clone_from(&imported.shards);
+    }
+}
+
+fn check_room(machine: &Machine, plan: &ImportPlan) -> Result<(), Failure> {
+    let refuse = |room: String| {
+        let ImportPlan { uploads, bytes, .. } = plan;
+        Failure::invalid(
+            "spec.initial",
+            format!("has {uploads} uploads with {bytes} bytes, but {room}"),
+        )
+    };
+    if plan.uploads > machine.room_for_blobs() {
+        return Err(refuse(format!("the cluster has room for {} blobs", machine.room_for_blobs())));
+    }
+    let Some(queue) = isolation::own_queue() else { return Ok(()) };
+    let UploadUsage { blobs, bytes, bytes_max } = machine.catalog().usage(&queue);
+    let blobs_left = limits::QUEUE_UPLOADS_MAX.saturating_sub(blobs);
+    let bytes_left = bytes_max.saturating_sub(bytes);
+    if plan.uploads > blobs_left || plan.bytes > bytes_left {
+        return Err(refuse(format!(
+            "the quota of the queue {queue} has room for {blobs_left} blobs and {bytes_left} bytes"
+        )));
+    }
+    Ok(())
+}
+
+/// Replaces `games_list` by the digests that it lists. `field` is its path in the body.
+pub(super) async fn expand(
+    app: &AppState,
+    field: &str,
+    initial: &mut InitialModel,
+) -> Result<(), Failure> {
+    let Some(list) = initial.games_list.take() else { return Ok(()) };
+    let list: BlobId = convert::id(field, &list)?;
+    let bytes = app.requests.view(|it| it.catalog().blobs().get(&list).map(|blob| blob.bytes));
+    let most = limits::WINDOW_SHARDS_MAX;
+    let refuse = || {
+        let problem = format!(
+            "must stand without `games`, and name a blob with a line for each of 1 to {most} digests"
+        );
+        Failure::invalid(field, problem)
+    };
+    let fits =
+        bytes.await?.is_some_and(|bytes| (1..=most as u64 * LIST_LINE_BYTES_MAX).contains(&bytes));
+    if !fits || !initial.games.is_empty() {
+        return Err(refuse());
+    }
+    for line in app.port.data.text(list).await?.lines() {
+        // The error must not quote a blob that is something else.
+        let shard: BlobId = line.trim().parse().map_err(|_quoting| refuse())?;
+        initial.games.push(shard.to_string());
+    }
+    Ok(())
+}
