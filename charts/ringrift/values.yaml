@@ -109,6 +109,8 @@ store:
   backupEvery: 5m
   # store.backupsKept is the number of backups that stay, with their blobs.
   backupsKept: 24
+  # store.archiveNamespaces lists the namespaces whose Trainings may keep an archive in the store; "*" allows all.
+  archiveNamespaces: []
   # store.restore lets voters with empty volumes start from a backup. Turn it off afterwards.
   restore: false
   # store.backup names the backup or cluster id to restore; empty for the newest.

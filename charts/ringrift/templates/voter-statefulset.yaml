@@ -12,6 +12,9 @@
 {{- $store := default dict .Values.store }}
 {{- if $store.url }}
 {{- $args = concat $args (list (printf "--store=%s" $store.url) (printf "--backup-every=%s" (default "5m" $store.backupEvery)) (printf "--backups-kept=%v" (default 24 $store.backupsKept))) }}
+{{- range $store.archiveNamespaces }}
+{{- $args = append $args (printf "--archive-tenants=%s" (ternary . (printf "namespace:%s" .) (eq . "*"))) }}
+{{- end }}
 {{- if $store.restore }}
 {{- $args = concat $args (list "--restore" (printf "--backup=%s" (default "" $store.backup))) }}
 {{- end }}

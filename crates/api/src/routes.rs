@@ -20,10 +20,10 @@ use crate::middleware::shallow::shallow;
 use crate::middleware::{auth, forward};
 use crate::pages::{self, login};
 use crate::v1::{
-    self, access, admin, artifacts, backup, claims, cluster, curves, data, elo, events, games,
-    gossip, health, imports, isolation, join, limit_usage, locks, logs, members, metrics, modes,
-    namespaces, notify, optimizations, pools, provenance, queue, queue_settings, raft, relay,
-    reports, runs, sessions, stream, swim, tasks, trainings, uploads, wanted, work,
+    self, access, admin, archives, artifacts, backup, claims, cluster, curves, data, elo, events,
+    games, gossip, health, imports, isolation, join, limit_usage, locks, logs, members, metrics,
+    modes, namespaces, notify, optimizations, pools, provenance, queue, queue_settings, raft,
+    relay, reports, runs, sessions, stream, swim, tasks, trainings, uploads, wanted, work,
 };
 
 type Methods = UtoipaMethodRouter<AppState>;
@@ -216,6 +216,8 @@ fn data_and_loops(t: &RouteTable) -> OpenApiRouter<AppState> {
         .routes(t.leader(routes!(imports::check)))
         .routes(t.leader(routes!(trainings::order)))
         .routes(t.leader(routes!(trainings::spec)))
+        .routes(t.leader(routes!(archives::files)))
+        .routes(t.local(routes!(archives::object)))
         .routes(t.leader(routes!(trainings::metrics)))
         .routes(t.leader(routes!(curves::show)))
         .routes(t.leader(routes!(trainings::play_match)))

@@ -2,6 +2,7 @@
 
 pub(crate) mod access;
 pub(crate) mod admin;
+pub(crate) mod archives;
 pub(crate) mod artifacts;
 pub(crate) mod backup;
 pub(crate) mod books;
@@ -44,6 +45,7 @@ pub(crate) mod stream;
 pub(crate) mod swim;
 mod tables;
 pub(crate) mod tasks;
+mod training_specs;
 pub(crate) mod trainings;
 pub(crate) mod uploads;
 pub(crate) mod wanted;

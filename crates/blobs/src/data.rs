@@ -6,6 +6,7 @@ mod archive;
 mod blocks;
 mod compare;
 mod damage;
+mod export;
 mod feeders;
 mod fetch;
 mod handover;

@@ -15,6 +15,7 @@ use ringrift_core::command::Command;
 use ringrift_core::data::DataChange;
 use ringrift_core::id::NodeId;
 use ringrift_core::machine::{Frozen, Machine};
+pub use ringrift_store::TrainingArchive;
 
 use crate::data::Data;
 

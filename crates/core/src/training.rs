@@ -5,6 +5,7 @@
 //! champion from that log entry on. [`crate::plan::training`] decides these steps.
 
 mod advice;
+mod archive;
 mod divergence;
 mod games;
 mod league;
@@ -24,6 +25,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 pub(crate) use advice::for_training;
+pub use archive::{ArchiveBatch, ArchiveItem, ArchiveQueue, ArchiveRole};
 pub use games::Removal;
 pub use league::{League, Opponent};
 pub use lineage::WindowLines;
@@ -100,6 +102,9 @@ pub struct Training {
     /// In a fork whose first model only plays: the model that the trainer begins with.
     #[serde(default, skip_serializing_if = "is_default")]
     pub new_network: Option<Model>,
+    /// The blobs that have yet to reach its archive.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub unarchived: ArchiveQueue,
 }
 
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {
@@ -175,6 +180,12 @@ pub struct Generation {
     /// Its games that people have dropped or replaced, oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub removals: Vec<Removal>,
+    /// The ids of its batches that are in the archive.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub archived: Vec<Moment>,
+    /// Whether one of them has its model.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub has_archived_model: bool,
 }
 
 /// The games of a generation.
@@ -387,6 +398,8 @@ pub enum TrainingChange {
         /// The person.
         by: Option<CallerName>,
     },
+    /// The leader has written the batch with this id into the archive. A repeat changes nothing.
+    Archived(Moment),
     /// Takes games out of the window.
     DropGames {
         /// Their generation.

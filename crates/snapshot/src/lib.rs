@@ -16,6 +16,7 @@ mod select;
 mod send;
 mod snapshot;
 mod stamp;
+pub mod tarball;
 #[cfg(test)]
 mod tests;
 mod times;

@@ -10,7 +10,7 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 
 /// Tells a tree from a file. Another layout needs another number.
-const MAGIC: &[u8] = b"\x89ringrift tree 1\n\0";
+pub(crate) const MAGIC: &[u8] = b"\x89ringrift tree 1\n\0";
 /// Files, directories and links of one stored directory. Their list is in memory while it is packed or unpacked.
 pub(crate) const TREE_ENTRIES_MAX: usize = 200_000;
 /// Enough for that many paths of 120 bytes.

@@ -344,6 +344,8 @@ pub const DUELS_BYTES_MAX: usize = 6 << 20;
 pub const OPTIMIZATION_RETRY_PAUSE: Span = Span::seconds(60);
 /// A trainer waits so long for its lost state, which lets a machine reboot.
 pub const TRAINER_STATE_WAIT: Span = Span::seconds(600);
+/// The archive of a Training waits so long for a lost blob, and then records it as lost.
+pub const ARCHIVE_LOSS_WAIT: Span = Span::seconds(86_400);
 /// A Training tries a failed run again after this time.
 pub const TRAINING_RETRY_PAUSE: Span = Span::seconds(1_800);
 

@@ -30,11 +30,15 @@ pub struct BackupName {
     pub created: Moment,
 }
 
+/// A time as part of a name. It has no colons, which some network file systems refuse.
+pub(crate) fn in_name(moment: Moment) -> String {
+    let time = UNIX_EPOCH + Duration::from_millis(moment.0);
+    humantime::format_rfc3339_millis(time).to_string().replace(':', "-")
+}
+
 impl BackupName {
-    /// Without colons, which some network file systems refuse.
     fn stem(&self) -> String {
-        let time = UNIX_EPOCH + Duration::from_millis(self.created.0);
-        humantime::format_rfc3339_millis(time).to_string().replace(':', "-")
+        in_name(self.created)
     }
 
     fn of_file(cluster: &str, file: &str, extension: &str) -> Option<Self> {

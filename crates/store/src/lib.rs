@@ -1,4 +1,4 @@
-//! Blobs and backups in object storage. A cluster writes only below its own id, and a restore draws a new id.
+//! Blobs and backups in object storage. A cluster deletes only below its own id, and a restore draws a new id.
 //!
 //! ```text
 //! CLUSTER/blobs/3f9c...          the bytes of a blob
@@ -6,8 +6,10 @@
 //! CLUSTER/backups/TIME.json      its manifest, written last and deleted first
 //! CLUSTER/backups/TIME.announced  empty; the log knows all backups from this time on
 //! CLUSTER/check-NODE             exists while the leader tests its rights
+//! archive/TRAINING/TIME/...      the archive of the Training that started then
 //! ```
 
+mod archive;
 mod backups;
 mod check;
 mod connect;
@@ -24,6 +26,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use std::{fmt, io};
 
+pub use archive::TrainingArchive;
 pub use backups::{BackupName, Chosen, Manifest};
 use bytes::Bytes;
 pub use check::{Access, AccessError};
@@ -89,7 +92,8 @@ impl Bucket {
     /// The ids of the clusters that have written here.
     pub async fn clusters(&self) -> io::Result<Vec<String>> {
         let found = page(self.objects.list_with_delimiter(Some(&self.prefix))).await?;
-        Ok(found.common_prefixes.iter().filter_map(Path::filename).map(str::to_owned).collect())
+        let names = found.common_prefixes.iter().filter_map(Path::filename);
+        Ok(names.filter(|name| *name != archive::ARCHIVE).map(str::to_owned).collect())
     }
 
     /// Whether a cluster has a blob of this length; false also if the store does not reply.

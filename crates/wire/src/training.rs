@@ -1,6 +1,7 @@
 //! Trainings: their state, and the orders of people. `docs/guides/training.md` explains them.
 
 mod curves;
+mod files;
 mod metrics;
 mod revisions;
 pub mod views;
@@ -17,6 +18,9 @@ use serde_json::Value;
 use utoipa::{IntoParams, ToSchema};
 
 pub use self::curves::{Curve, Curves, CurvesQuery, StepCurves};
+pub use self::files::{
+    ArchiveObject, ArchiveQuery, FileKind, FilesQuery, GenerationFile, GenerationFiles, ModelFile,
+};
 pub use self::metrics::{Metric, MetricsPage, MetricsQuery, MetricsRow};
 pub use self::revisions::{
     FieldChange, RevisionStatus, SpecQuery, StageRevisions, TrainingUpdate, merge_diff, merge_patch,
@@ -240,6 +244,9 @@ pub struct GenerationStatus {
     pub manifest: Option<String>,
     /// The digest of its model.
     pub model: Option<String>,
+    /// Where the file of its model is.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub model_file: Option<ModelFile>,
     /// The digest of its trainer's state.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trainer_state: Option<String>,

@@ -3,7 +3,7 @@
 use axum::Json;
 use axum::extract::State;
 use ringrift_core::command::Command;
-use ringrift_core::data::{BlobId, UploadUsage};
+use ringrift_core::data::UploadUsage;
 use ringrift_core::id::{QueueName, RunId};
 use ringrift_core::limits;
 use ringrift_core::machine::Machine;
@@ -11,15 +11,12 @@ use ringrift_core::training::{Initial, TrainingChange, TrainingSpec};
 use ringrift_node::requests::failure::Failure;
 use ringrift_node::requests::{caller, convert};
 use ringrift_wire::problem::{Code, Problem};
-use ringrift_wire::training::{ImportPlan, InitialModel, StartTraining};
+use ringrift_wire::training::{ImportPlan, StartTraining};
 
-use super::{isolation, trainings};
+use super::{isolation, training_specs};
 use crate::AppState;
 use crate::middleware::body::JsonBody;
 use crate::middleware::reply::Answer;
-
-/// A line with a digest, and room for its end.
-const LIST_LINE_BYTES_MAX: u64 = 80;
 
 /// Refuses a start as `POST /trainings` would after the upload of its model and games. It changes nothing.
 #[utoipa::path(
@@ -34,7 +31,7 @@ pub(crate) async fn check(
     let StartTraining { training_id, queue, spec } = plan.start.clone();
     let id: RunId = convert::id("training_id", &training_id)?;
     let queue: QueueName = convert::id("queue", &queue)?;
-    let mut spec = trainings::admitted(&app, &id, spec).await?;
+    let mut spec = training_specs::admitted(&app, &id, spec).await?;
     if plan.shards > limits::WINDOW_SHARDS_MAX {
         let problem = format!("may have {} shards, not {}", limits::WINDOW_SHARDS_MAX, plan.shards);
         return Err(Failure::invalid("spec.initial.games", problem));
@@ -92,35 +89,6 @@ fn check_room(machine: &Machine, plan: &ImportPlan) -> Result<(), Failure> {
         return Err(refuse(format!(
             "the quota of the queue {queue} has room for {blobs_left} blobs and {bytes_left} bytes"
         )));
-    }
-    Ok(())
-}
-
-/// Replaces `games_list` by the digests that it lists. `field` is its path in the body.
-pub(super) async fn expand(
-    app: &AppState,
-    field: &str,
-    initial: &mut InitialModel,
-) -> Result<(), Failure> {
-    let Some(list) = initial.games_list.take() else { return Ok(()) };
-    let list: BlobId = convert::id(field, &list)?;
-    let bytes = app.requests.view(|it| it.catalog().blobs().get(&list).map(|blob| blob.bytes));
-    let most = limits::WINDOW_SHARDS_MAX;
-    let refuse = || {
-        let problem = format!(
-            "must stand without `games`, and name a blob with a line for each of 1 to {most} digests"
-        );
-        Failure::invalid(field, problem)
-    };
-    let fits =
-        bytes.await?.is_some_and(|bytes| (1..=most as u64 * LIST_LINE_BYTES_MAX).contains(&bytes));
-    if !fits || !initial.games.is_empty() {
-        return Err(refuse());
-    }
-    for line in app.port.data.text(list).await?.lines() {
-        // The error must not quote a blob that is something else.
-        let shard: BlobId = line.trim().parse().map_err(|_quoting| refuse())?;
-        initial.games.push(shard.to_string());
     }
     Ok(())
 }

@@ -11,6 +11,7 @@ use ringrift_core::id::{Owner, RunId, WorkId};
 use ringrift_core::machine::Machine;
 use ringrift_core::run::change::RunChange;
 use ringrift_core::run::{Run, RunSpec};
+use ringrift_core::training::TrainingChange;
 use ringrift_node::requests::convert::loops::LoopStart;
 use ringrift_node::requests::failure::Failure;
 use ringrift_node::requests::session::SessionSlot;
@@ -21,7 +22,7 @@ use ringrift_wire::run::{
     RunList, RunQuery, RunSpec as WireSpec, RunStatus, RunsQuery, Submit, SubmitOutcome, Submitted,
 };
 
-use super::{books, imports, isolation, tables};
+use super::{books, isolation, tables, training_specs};
 use crate::AppState;
 use crate::middleware::body::{JsonBody, UrlQuery};
 use crate::middleware::reply::Answer;
@@ -83,7 +84,8 @@ async fn register(
     if let WireSpec::Training(spec) = &mut submit.spec
         && spec.initial.games_list.is_some()
     {
-        imports::expand(&app, "spec.training.initial.games_list", &mut spec.initial).await?;
+        training_specs::expand_games(&app, "spec.training.initial.games_list", &mut spec.initial)
+            .await?;
         isolation::admit_run(&requests, &submit).await?;
     }
     let Submit { run_id, queue, owner, cluster_id, after, pool, train_pool, mut spec } = submit;
@@ -129,6 +131,9 @@ async fn register(
             .await;
         }
     };
+    if let Command::ChangeTraining { change: TrainingChange::Start { spec, .. }, .. } = &command {
+        training_specs::admit_archive(&app, "spec.training.archive", spec)?;
+    }
     accepted(&requests, run_id, requests.commit(command).await?)
 }
 

@@ -8,7 +8,7 @@ use ringrift_core::command::{Command, FORMAT_10, Reply};
 use ringrift_core::id::RunId;
 use ringrift_core::machine::Machine;
 use ringrift_core::run::{Play, RunSpec, TournamentSpec, opening};
-use ringrift_core::training::{Training, TrainingChange, TrainingSpec as StoredSpec};
+use ringrift_core::training::{Training, TrainingChange};
 use ringrift_node::requests::failure::Failure;
 use ringrift_node::requests::session::SessionSlot;
 use ringrift_node::requests::{Requests, caller, convert};
@@ -19,7 +19,7 @@ use ringrift_wire::training::{
     TrainingMatch, TrainingQuery, TrainingSpec, TrainingStatus, TrainingSummary,
 };
 
-use super::{books, imports, isolation, runs};
+use super::{books, isolation, runs, training_specs};
 use crate::AppState;
 use crate::middleware::body::{JsonBody, UrlQuery};
 use crate::middleware::reply::Answer;
@@ -42,22 +42,6 @@ async fn summary(requests: &Requests, id: &RunId) -> Answer<TrainingSummary> {
     Ok(Json(convert::training::summary(&*requests.view(|machine| find(machine, id)).await??)))
 }
 
-/// The stored form of a new Training's spec, if the caller may use all that it names.
-pub(super) async fn admitted(
-    app: &AppState,
-    id: &RunId,
-    mut spec: TrainingSpec,
-) -> Result<StoredSpec, Failure> {
-    isolation::admit_training(&app.requests, &spec).await?;
-    if spec.initial.games_list.is_some() {
-        imports::expand(app, "spec.initial.games_list", &mut spec.initial).await?;
-        isolation::admit_training(&app.requests, &spec).await?;
-    }
-    books::index_gate(app, "spec.gate.", &mut spec).await?;
-    convert::training::spec(id, spec)
-        .map_err(|failure| failure.rename(|field| format!("spec.{field}")))
-}
-
 /// Starts a Training. The same one under the same id again is harmless.
 #[utoipa::path(
     post, path = "/trainings", operation_id = "training_start", tag = "trainings",
@@ -70,7 +54,7 @@ pub(crate) async fn start(
 ) -> Answer<TrainingSummary> {
     let requests = Arc::clone(&app.requests);
     let id: RunId = convert::id("training_id", &training_id)?;
-    let spec = admitted(&app, &id, spec).await?;
+    let spec = training_specs::admitted(&app, &id, spec).await?;
     let change = TrainingChange::Start {
         queue: convert::id("queue", &queue)?,
         spec: Box::new(spec),
@@ -225,6 +209,11 @@ pub(crate) async fn order(
     }
     let change =
         convert::training::change(action, &training, caller::current().map(|caller| caller.name))?;
+    if let TrainingChange::Update(update) = &change
+        && !training.spec.archive
+    {
+        training_specs::admit_archive(&app, "archive", &update.spec)?;
+    }
     // The controller sends the spec after each edit, also of `suspend`, and older formats refuse updates.
     if matches!(&change, TrainingChange::Update(update) if update.spec.repeats(&training.spec))
         && requests.view_own(Machine::format)? < FORMAT_10

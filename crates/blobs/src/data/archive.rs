@@ -48,6 +48,14 @@ impl Data {
         Ok(numbers.then(one).map_err(io::Error::other).boxed())
     }
 
+    /// As [`Self::pass_through`], and else from the store.
+    pub(super) async fn without_copy(&self, id: BlobId) -> Result<Content, DataError> {
+        match (self.pass_through(id).await, &self.0.bucket) {
+            (Err(_), Some(bucket)) => Ok(self.checked(id, self.open_stored(bucket, id).await?)),
+            (outcome, _) => outcome,
+        }
+    }
+
     fn read_here(&self, id: BlobId, first_block: u64) -> Content {
         let blocks = futures::stream::try_unfold(
             (self.clone(), first_block, self.0.store.pin(id)),
@@ -65,13 +73,7 @@ impl Data {
             match self.fetch(id).await {
                 Ok(_path) => Ok(self.read_here(id, 0)),
                 Err(DataError::Disk(error)) if error.kind() == io::ErrorKind::StorageFull => {
-                    match (self.pass_through(id).await, &self.0.bucket) {
-                        (Ok(content), _) => Ok(content),
-                        (Err(_), Some(bucket)) => {
-                            Ok(self.checked(id, self.open_stored(bucket, id).await?))
-                        }
-                        (Err(_), None) => Err(error.into()),
-                    }
+                    self.without_copy(id).await.map_err(|_elsewhere| error.into())
                 }
                 Err(error) => Err(error),
             }

@@ -53,6 +53,8 @@ pub struct StoreSettings {
     pub restores: bool,
     /// The backup or cluster to restore; `None` for the newest.
     pub backup: Option<String>,
+    /// The queues and namespaces whose tenants may give their Trainings an archive; `*` stands for all.
+    pub archive_tenants: Vec<String>,
 }
 
 /// The leader's duty for the object store.
@@ -90,6 +92,15 @@ impl Archiver {
             problems: Problems::default(),
             leading_since: watch::Sender::default(),
         }
+    }
+
+    pub const fn settings(&self) -> &StoreSettings {
+        &self.settings
+    }
+
+    /// Reports a failure to write the archives of Trainings as a problem of the store, or its end.
+    pub fn note_archives(&self, outcome: Result<()>) {
+        self.problems.note(Concern::Trainings, outcome);
     }
 
     /// The state of the store, on the leader. It says nothing about nodes, and counts skipped blobs as pending.

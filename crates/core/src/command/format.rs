@@ -323,7 +323,8 @@ fn of_training(change: &TrainingChange) -> u16 {
             newest(update.declared.iter().chain([&update.spec]).map(|it| it.format()))
                 .max(FORMAT_10)
         }
-        TrainingChange::Replace { generation: _, by: _ }
+        TrainingChange::Archived(_)
+        | TrainingChange::Replace { generation: _, by: _ }
         | TrainingChange::DropGames { generation: _, shards: _, reason: _, by: _ } => FORMAT_12,
         TrainingChange::Discard => FORMAT_10,
         TrainingChange::Retrain { model: _, reason: _, by: _, drops_games } => {

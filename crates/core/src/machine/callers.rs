@@ -170,7 +170,9 @@ impl Machine {
             | TrainingChange::DropGames { .. }
             | TrainingChange::Retrain { .. }
             | TrainingChange::Step { step: TrainingStep::Skip, .. } => is_own,
-            TrainingChange::Step { .. } | TrainingChange::Discard => false,
+            TrainingChange::Step { .. } | TrainingChange::Discard | TrainingChange::Archived(_) => {
+                false
+            }
         }
     }
 

@@ -29,8 +29,8 @@ use crate::queue::work_type::TRAINING;
 use crate::run::{Run, RunSpec};
 use crate::time::Moment;
 use crate::training::{
-    ByHand, Generation, Stage, Training, TrainingChange, TrainingSpec, TrainingState, preferences,
-    training_priority,
+    ArchiveQueue, ByHand, Generation, Stage, Training, TrainingChange, TrainingSpec, TrainingState,
+    preferences, training_priority,
 };
 use crate::{limits, preference};
 
@@ -180,9 +180,29 @@ impl Machine {
     }
 
     fn discard_training(&mut self, id: &RunId) {
-        if self.facts.trainings.get(id).is_some_and(|training| training.owner.is_some()) {
-            let _is_known = self.remove_training(id);
+        let Ok(training) = self.training(id) else { return };
+        if training.owner.is_none() {
+            return;
         }
+        if training.unarchived.batches.is_empty() {
+            let _is_known = self.remove_training(id);
+            return;
+        }
+        training.owner = None;
+        training.unarchived.outlives_owner = true;
+        training.version += 1;
+        let _is_known = self.set_training_state(id, TrainingState::Paused);
+        let _is_known = self.drop_all_stages(id);
+    }
+
+    /// The version stays, since no step of the planner depends on it.
+    fn note_archived(&mut self, id: &RunId, batch: Moment) -> Result<Reply, Refusal> {
+        let training = self.training(id)?;
+        training.note_archived(batch);
+        let is_over = training.unarchived.outlives_owner
+            && training.unarchived.batches.is_empty()
+            && training.state == TrainingState::Paused;
+        if is_over { self.remove_training(id) } else { Ok(Reply::Done) }
     }
 
     pub(super) fn change_training(
@@ -195,6 +215,7 @@ impl Machine {
                 return self.start_training(id, queue, spec, owner.as_ref());
             }
             TrainingChange::Forget => return self.forget_training(id),
+            TrainingChange::Archived(batch) => return self.note_archived(id, *batch),
             TrainingChange::Discard => {
                 self.discard_training(id);
                 return Ok(Reply::Done);
@@ -210,6 +231,7 @@ impl Machine {
             TrainingChange::Resume { generations } => {
                 generations.iter().try_for_each(|last| self.set_last_generation(id, *last))?;
                 self.training(id)?.resumed = self.facts.now;
+                self.training(id)?.unarchived.outlives_owner = false;
                 self.set_training_state(id, TrainingState::Running)?;
             }
             TrainingChange::Update(update) => self.update_training(id, update)?,
@@ -312,7 +334,7 @@ impl Machine {
         let imported = shards.chain(model).map(DataWord::Input);
         let words = spec.data_words_by(self.placement(Some(id), self.facts.now));
         self.use_data(words.map(|words| words.into_iter().chain(imported).collect()))?;
-        let training = Training {
+        let mut training = Training {
             id: id.clone(),
             queue: queue.clone(),
             spec: spec.clone(),
@@ -331,7 +353,9 @@ impl Machine {
             pauses_by_default: self.facts.format >= FORMAT_11,
             positions_before,
             new_network: None,
+            unarchived: ArchiveQueue::default(),
         };
+        training.archive(0, &training.shard_items(0), self.facts.now);
         self.facts.trainings.insert(id.clone(), Arc::new(training));
         self.tell_news(id, 0, TrainingNews::State(TrainingState::Running));
         Ok(Reply::RunAccepted { fresh: true })
@@ -345,14 +369,22 @@ impl Machine {
         if let Some(owner) = &training.owner {
             return Err(invalid("training_id", format!("belongs to {owner}; delete its object")));
         }
+        if !training.unarchived.batches.is_empty() {
+            let problem = format!(
+                "has data that waits for its archive; try again later, or give that up with `ringrift training update {id} archive=false`"
+            );
+            return Err(invalid("training_id", problem));
+        }
         self.remove_training(id)
     }
 
-    fn remove_training(&mut self, id: &RunId) -> Result<Reply, Refusal> {
+    fn drop_all_stages(&mut self, id: &RunId) -> Result<(), Refusal> {
         let children: Vec<RunId> = self.training(id)?.children.keys().cloned().collect();
-        for run in children {
-            self.drop_stage(id, Some(run))?;
-        }
+        children.into_iter().try_for_each(|run| self.drop_stage(id, Some(run)))
+    }
+
+    pub(super) fn remove_training(&mut self, id: &RunId) -> Result<Reply, Refusal> {
+        self.drop_all_stages(id)?;
         self.facts.trainings.remove(id);
         self.facts.outputs.remove(id);
         self.facts.provenance.forget(id);

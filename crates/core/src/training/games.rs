@@ -38,7 +38,8 @@ impl Generation {
     }
 
     /// Whether a person has dropped this shard alone.
-    pub(crate) fn has_dropped(&self, index: u32) -> bool {
+    #[must_use]
+    pub fn has_dropped(&self, index: u32) -> bool {
         let mut drops = self.removals.iter().filter(|removal| !removal.is_replacement);
         drops.any(|removal| removal.shards.contains_key(&index))
     }

@@ -38,7 +38,7 @@ impl fmt::Display for Opponent {
 
 impl Generation {
     /// `None` outside a league.
-    pub(crate) fn opponent_of(&self, shard: u32) -> Option<&Opponent> {
+    pub fn opponent_of(&self, shard: u32) -> Option<&Opponent> {
         let mut end = 0;
         let found = self.opponents.iter().find(|(_, shards)| {
             end += shards;

@@ -14,16 +14,19 @@ use crate::limits;
 const GENERATIONS_DENSE: u32 = 32;
 
 impl Training {
-    /// The blobs that it needs: the shards of its window, all lineage, the inputs of all revisions, and its kept models.
+    /// The blobs that it needs: the shards of its window, all lineage, the inputs of all revisions, its kept models, and all that
+    /// waits for its archive.
     pub fn blobs(&self) -> impl Iterator<Item = BlobId> {
         // Generation 0 has imported games only.
         let self_play_games = self.generations.iter().skip(1).flat_map(shards_of);
-        self_play_games.chain(self.blobs_without_games())
+        let unarchived = self.unarchived.items().filter(|item| item.shard().is_some());
+        self_play_games.chain(unarchived.map(|item| item.digest)).chain(self.blobs_without_games())
     }
 
     /// The same without the games that it could play again.
-    pub(crate) fn blobs_without_games(&self) -> impl Iterator<Item = BlobId> {
-        let mut blobs = Vec::new();
+    pub fn blobs_without_games(&self) -> impl Iterator<Item = BlobId> {
+        let unarchived = self.unarchived.items().filter(|item| item.shard().is_none());
+        let mut blobs = Vec::from_iter(unarchived.map(|item| item.digest));
         for generation in &self.generations {
             blobs.extend(generation.lesson.map(|lesson| lesson.changes.unwrap_or(lesson.manifest)));
         }

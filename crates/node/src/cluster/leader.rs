@@ -5,6 +5,7 @@
 //! twice without harm: a tick only lets time pass, and a planner's step is valid for one version of
 //! its run only.
 
+mod archives;
 mod arrivals;
 mod format;
 mod health;
@@ -75,6 +76,7 @@ pub fn keep_data_and_loops<'a>(
         if let Some(consensus) = consensus {
             tokio::join!(
                 ringrift_blobs::leader::run(consensus, data, archiver),
+                Box::pin(archives::write(consensus, data, archiver)),
                 limits::watch(consensus, data.node_id()),
                 loops::step(consensus, data, step_problems)
             );

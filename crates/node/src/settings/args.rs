@@ -300,6 +300,11 @@ pub struct StoreArgs {
     #[arg(long, env = "RINGRIFT_BACKUPS_KEPT", value_name = "N", default_value = "24")]
     pub backups_kept: std::num::NonZeroU16,
 
+    /// Queues whose tokens may give a Training an archive in the store, and namespaces as `namespace:NAME`; `*` allows all.
+    /// Use the same on all agents that can vote
+    #[arg(long, env = "RINGRIFT_ARCHIVE_TENANTS", value_name = "QUEUE", value_delimiter = ',')]
+    pub archive_tenants: Vec<String>,
+
     /// Start from the newest backup in the store, unless the data directory has a log already
     #[arg(long, env = "RINGRIFT_RESTORE", value_parser = BoolishValueParser::new())]
     pub restore: bool,

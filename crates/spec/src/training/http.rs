@@ -103,6 +103,9 @@ pub struct TrainingSpec {
     /// The digest of the trainer's state that belongs to `candidate`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub candidate_state: Option<String>,
+    /// Keeps every shard, model and state in the cluster's object store, where RingRift never deletes them.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub archive: bool,
 }
 
 impl TrainingSpec {

@@ -126,6 +126,9 @@ pub struct TrainingSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 71), regex(pattern = r"^blake3:[0-9a-f]{64}$"))]
     pub candidate_state: Option<String>,
+    /// Keeps every shard, model and state in the cluster's object store, where RingRift never deletes them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub archive: Option<bool>,
     /// How tasks are interrupted.
     #[serde(flatten)]
     pub interruption: Interruption,

@@ -110,6 +110,9 @@ pub struct TrainingSpec {
     /// The positions that it needs before the first training.
     #[serde(default, skip_serializing_if = "is_default")]
     pub positions_to_begin: u64,
+    /// Whether all its shards, models and states go to the store for good.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub archive: bool,
 }
 
 /// A generation of another Training.
@@ -500,6 +503,7 @@ impl TrainingSpec {
             candidate_state,
             positions_before,
             positions_to_begin,
+            archive,
         } = self;
         let of_gate = |GateSpec { contestant: _, play: _, stop: _, mode }: &GateSpec| match mode {
             GateMode::Better => FORMAT_WITH_TRAINING,
@@ -530,6 +534,7 @@ impl TrainingSpec {
             since(FORMAT_12, *positions_before > 0),
             since(FORMAT_12, *positions_to_begin > 0),
             since(FORMAT_12, self.plays_on()),
+            since(FORMAT_12, *archive),
         ])
     }
 }

@@ -103,6 +103,7 @@ impl Model {
             T::Forget => return self.forget_loop(id),
             // No generation of the model has games.
             T::Replace { .. } | T::DropGames { .. } => return INVALID,
+            T::Archived(_) => return Answer::Done,
             T::Pause => row.enter(TrainingState::Paused),
             T::Resume { generations: Some(last) } if last < row.generations.max(1) => {
                 return INVALID;

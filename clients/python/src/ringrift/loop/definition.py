@@ -82,6 +82,8 @@ class Training:
     - `league`: shares of the opponents in `play`, such as `{"champion": 30, "earlier": 70, "prioritized": True}`.
     - `on_divergence`: after a `loss` that is not finite, `"pause"` (the default), `"rollback"` or `"continue"`.
     - `generations`: the last generation, by default 10,000.
+    - `archive`: keeps every shard, model and state in the cluster's object store. By default old ones are deleted.
+    - `positions_min`: nothing trains before so many positions have been played or imported.
     - `env`: environment variables of all functions.
     - `spec`: any other fields of a Training's spec, such as `{"rating": {"pairs": 50}}`.
     """
@@ -99,6 +101,8 @@ class Training:
         league: Mapping[str, Any] | None = None,
         on_divergence: str | None = None,
         generations: int | None = None,
+        archive: bool = False,
+        positions_min: int | None = None,
         seed: int = 0,
         queue: str = "default",
         env: Mapping[str, str] | None = None,
@@ -117,6 +121,8 @@ class Training:
         self.league = league
         self.on_divergence = on_divergence
         self.generations = generations
+        self.archive = archive
+        self.positions_min = positions_min
         self.seed = seed
         self.queue = queue
         self.env = dict(env or {})

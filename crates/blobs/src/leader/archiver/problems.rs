@@ -17,6 +17,8 @@ pub(super) enum Concern {
     /// Copying the blobs of the clusters that this one was restored from.
     Ancestors,
     Deletion,
+    /// Writing the archives of Trainings.
+    Trainings,
 }
 
 #[derive(Debug, Default)]

@@ -51,6 +51,7 @@ fn start() -> TrainingChange {
         league: None,
         on_divergence: None,
         candidate: None,
+        archive: false,
         positions_to_begin: 0,
         positions_before: 0,
         candidate_state: None,

@@ -196,7 +196,7 @@ impl Machine {
             // An operator may have resumed it.
             self.stop_for_good(&id);
             if self.facts.trainings.contains_key(&id) {
-                let _is_stopped = self.change_training(&id, &TrainingChange::Forget);
+                let _is_known = self.remove_training(&id);
             } else if self.facts.optimizations.contains_key(&id) {
                 let _is_stopped = self.change_optimization(&id, &OptimizationChange::Forget);
             } else {

@@ -1,5 +1,6 @@
 //! Whole Trainings in a seeded world. Its programs are hashes of their inputs, and tasks end in any order.
 
+mod archive;
 mod batches;
 mod data;
 mod deletion;
@@ -80,6 +81,7 @@ fn spec(order: Order, generations: u32) -> TrainingSpec {
         league: None,
         on_divergence: None,
         candidate: None,
+        archive: false,
         positions_to_begin: 0,
         positions_before: 0,
         candidate_state: None,

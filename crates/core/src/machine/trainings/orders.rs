@@ -156,7 +156,9 @@ impl Machine {
                 generation.is_excluded = true;
             } else {
                 // It is played again, so the next window is not empty.
-                *generation = Generation { player: generation.player, ..Generation::default() };
+                let archived = core::mem::take(&mut generation.archived);
+                *generation =
+                    Generation { player: generation.player, archived, ..Generation::default() };
                 dropped.push((number, Stage::Replay));
             }
         }

@@ -101,8 +101,12 @@ impl Machine {
         if let Some(replacement) = replacement.filter(|removal| !removal.shards.is_empty()) {
             self.record_removal(id, number, *replacement)?;
         }
+        let training = self.training(id)?;
+        let mut new = training.shard_items(number);
+        new.retain(|item| item.shard().and_then(|index| kept.get(&index)) != Some(&item.digest));
+        training.archive(number, &new, now);
         // A training may have failed for want of these shards.
-        self.training(id)?.resumed = now;
+        training.resumed = now;
         self.tell_news(id, number, TrainingNews::Replayed { same, other });
         self.drop_stage(id, Stage::Replay.run(id, number))
     }

@@ -118,6 +118,9 @@ impl Machine {
         } else {
             self.generation(id, number)?.model = Some(model);
         }
+        let now = self.facts.now;
+        let training = self.training(id)?;
+        training.archive(number, &training.model_items(number), now);
         self.tell_news(id, number, TrainingNews::Trained(model.digest));
         if number == 0 { self.crown(id, 0, 0, None) } else { self.make_room_for_entrant(id) }
     }
@@ -129,6 +132,9 @@ impl Machine {
         played: &Played,
     ) -> Result<(), Refusal> {
         self.generation(id, number)?.played = Some(played.clone());
+        let now = self.facts.now;
+        let training = self.training(id)?;
+        training.archive(number, &training.shard_items(number), now);
         // Imported shards of an unknown size count like those of the first generation.
         if number == 1
             && let Some(imported @ Played { positions: 0, .. }) =

@@ -42,6 +42,11 @@ impl Machine {
         training.resumed = now;
         if is_new {
             let replaced = core::mem::replace(&mut training.spec, spec.clone());
+            if !spec.archive {
+                training.unarchived.batches.clear();
+            } else if !replaced.archive {
+                training.archive_all(now);
+            }
             training.revisions.push(Arc::new(Revision { replaced, at: now, by: by.clone() }));
             let next = training.next_generation();
             let revision = training.revision();

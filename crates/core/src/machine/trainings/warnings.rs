@@ -11,11 +11,13 @@ use crate::machine::Machine;
 use crate::queue::pool;
 use crate::run::Run;
 use crate::run::tasks::in_one_line;
-use crate::time::Moment;
+use crate::time::{Moment, Span};
 use crate::training::{Finding, Stage, Training, for_training};
 
 /// So many equal pairs are hardly chance between models of a similar strength.
 const EQUAL_PAIRS_MIN: usize = 10;
+/// The archive usually has a generation within seconds.
+const ARCHIVE_DELAY_MAX: Span = Span::seconds(300);
 
 impl Machine {
     /// One sentence for each such sign.
@@ -32,6 +34,7 @@ impl Machine {
             cut_window(training),
             missing_state(training),
             few_generations_left(training),
+            late_archive(training, now),
             self.equal_pairs(training),
         ];
         let of_runs =
@@ -190,5 +193,13 @@ fn few_generations_left(training: &Training) -> Option<String> {
     let id = &training.id;
     (is_near && training.spec.generations == most).then(|| format!(
         "it ends at g{most}, which is the limit; raise generation.games to get there later, or pause it and go on with `ringrift training start --fork {id} --id NEW`"
+    ))
+}
+
+fn late_archive(training: &Training, now: Moment) -> Option<String> {
+    let oldest = training.unarchived.batches.first()?;
+    (now.since(oldest.id) >= ARCHIVE_DELAY_MAX).then(|| format!(
+        "data of g{} has not reached the archive yet, and stays in the cluster until it has; `ringrift status` shows whether the store is away or a blob is lost",
+        oldest.generation
     ))
 }

@@ -1,10 +1,11 @@
 //! Trainings between the wire and the core.
 
+mod files;
 mod metrics;
 mod revisions;
 mod spec;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use ringrift_core::event::TrainingNews;
 use ringrift_core::id::{CallerName, RunId};
@@ -17,10 +18,11 @@ use ringrift_core::training::{
 use ringrift_spec::training::http::from_stored;
 pub use ringrift_spec::training::http::to_stored::trigger;
 use ringrift_wire::training::{
-    self as wire, GenerationState, ReignCause, TrainingAction, TrainingPhase,
+    self as wire, GenerationState, ModelFile, ReignCause, TrainingAction, TrainingPhase,
 };
 use serde_json::{Value, json};
 
+pub use self::files::{file, files};
 pub use self::metrics::metrics;
 pub use self::revisions::spec_at;
 pub(super) use self::spec::put_into_pools;
@@ -136,11 +138,20 @@ pub fn status(training: &Training, last: Option<usize>, now: Moment) -> wire::Tr
     let shown = training
         .numbered()
         .filter(|(number, _)| *number >= first || Some(*number) == training.champion());
+    let kept = BTreeSet::from_iter(training.blobs_without_games());
     let one = |(number, it): (u32, &Generation)| {
         let state = reigned
             .remove(&number)
             .unwrap_or_else(|| state(number, it, number <= training.settled));
-        generation(number, it, state, ratings.get(&number).copied())
+        let model_file = it.model.map(|model| match it.has_archived_model {
+            _ if kept.contains(&model.digest) => ModelFile::Kept,
+            true => ModelFile::Archived,
+            false => ModelFile::Deleted,
+        });
+        wire::GenerationStatus {
+            model_file,
+            ..generation(number, it, state, ratings.get(&number).copied())
+        }
     };
     wire::TrainingStatus {
         summary: summary(training),
@@ -229,6 +240,8 @@ fn generation(
         wanted_replacement: _,
         differing,
         removals: _,
+        archived: _,
+        has_archived_model: _,
     } = generation;
     let [loss, holdout_loss] = generation.losses().map(|it| it.filter(|loss| loss.is_finite()));
     let costs: [Option<Span>; 2] = [played.as_ref().map(|it| it.cost), model.map(|it| it.cost)];
@@ -249,6 +262,7 @@ fn generation(
         window: lesson.map(|it| it.positions),
         manifest: lesson.map(|it| it.manifest.to_string()),
         model: model.map(|it| it.digest.to_string()),
+        model_file: None,
         trainer_state: model.and_then(|it| it.state).map(String::from),
         loss,
         holdout_loss,

@@ -48,5 +48,14 @@ pub(super) fn settings(args: &Args) -> Result<StoreSettings, ConfigError> {
     }
     let backups_kept = given.backups_kept.get().into();
     let restores = given.restore && founds;
-    Ok(StoreSettings { bucket, is_disabled, backup_period, backups_kept, restores, backup })
+    let archive_tenants = given.archive_tenants.clone();
+    Ok(StoreSettings {
+        bucket,
+        is_disabled,
+        backup_period,
+        backups_kept,
+        restores,
+        backup,
+        archive_tenants,
+    })
 }

@@ -52,6 +52,7 @@ pub fn spec(spec: &TrainingSpec) -> http::TrainingSpec {
         candidate_state,
         positions_before: _,
         positions_to_begin,
+        archive,
     } = *spec;
     let shared = &play.task;
     let priority = play.priority;
@@ -99,6 +100,7 @@ pub fn spec(spec: &TrainingSpec) -> http::TrainingSpec {
         league: league.clone(),
         candidate: candidate.map(String::from),
         candidate_state: candidate_state.map(String::from),
+        archive,
     }
 }
 

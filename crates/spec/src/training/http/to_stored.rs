@@ -58,6 +58,7 @@ pub fn spec(
         league,
         candidate,
         candidate_state,
+        archive,
     } = given.clone();
     let [usual, urgent] = priorities(&given);
     let job = |field, program: &_, priority| role(parsers, field, program, &given, priority);
@@ -89,6 +90,7 @@ pub fn spec(
         on_divergence,
         candidate: candidate.map(|it| digest("candidate", &it)).transpose()?,
         positions_to_begin: positions_min.unwrap_or(0),
+        archive,
         positions_before: initial.positions_before.unwrap_or(0),
         initial_state: initial.state.as_ref().map(|it| digest("initial.state", it)).transpose()?,
         candidate_state: candidate_state.map(|it| digest("candidate_state", &it)).transpose()?,

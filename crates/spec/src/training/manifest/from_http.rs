@@ -41,6 +41,7 @@ impl TrainingSpec {
             league,
             candidate,
             candidate_state,
+            archive,
         } = spec;
         Self {
             exact_settings: super::settings::exact(&settings),
@@ -75,6 +76,7 @@ impl TrainingSpec {
             league: league.map(League::from),
             candidate,
             candidate_state,
+            archive: archive.then_some(true),
             interruption: Interruption::new(on_disconnect, grace_seconds),
             delete_champion: None,
             control,

@@ -46,6 +46,7 @@ impl TrainingSpec {
             league,
             candidate,
             candidate_state,
+            archive,
             interruption,
             delete_champion,
             control,
@@ -89,6 +90,7 @@ impl TrainingSpec {
             league: league.map(League::into_http),
             candidate,
             candidate_state,
+            archive: archive.unwrap_or_default(),
         })
     }
 }

@@ -128,6 +128,7 @@ impl Dice<'_> {
             2 => self.of(&[
                 TrainingChange::Forget,
                 TrainingChange::Forget,
+                TrainingChange::Archived(Moment(1)),
                 TrainingChange::Replace { generation: 1, by: None },
                 TrainingChange::DropGames {
                     generation: 1,
