@@ -8,8 +8,10 @@ use std::path::Path;
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressFinish, ProgressStyle};
 use ringrift_client::Client;
 use ringrift_core::data::BlobId;
-use ringrift_snapshot::{Access, Part, SendError, Snapshot, StoredSnapshot};
+use ringrift_core::id::RunId;
+use ringrift_snapshot::{Access, Part, SendError, Snapshot, StoredSnapshot, tarball};
 use ringrift_wire::data::BlobStatus;
+use ringrift_wire::training::ArchiveObject;
 use tempfile::NamedTempFile;
 
 use crate::output::Failure;
@@ -106,9 +108,47 @@ pub(crate) async fn get(client: &Client, id: BlobId, path: &Path) -> Result<(), 
     unpacked.unwrap_or_else(|error| Err(error.into())).map_err(failed)
 }
 
+/// Writes an object of a Training's archive to a new path, as a file or a directory.
+pub(crate) async fn get_archived(
+    client: &Client,
+    training: &RunId,
+    object: &ArchiveObject,
+    path: &Path,
+) -> Result<(), Failure> {
+    let failed =
+        |error: io::Error| Failure::failed(format!("cannot write {}: {error}", path.display()));
+    let into = std::path::absolute(path).map_err(failed)?;
+    let parent = into.parent().unwrap_or(&into).to_owned();
+    fs::create_dir_all(&parent).map_err(failed)?;
+    let bar = bar("downloading");
+    announce(&bar, object.bytes);
+    let route = format!("/trainings/{training}/archive?path={}", object.path);
+    let checksum = object.checksum.parse().map_err(Failure::failed)?;
+    let file = download_from(client, &route, checksum, &parent, &bar).await?;
+    let is_directory = Path::new(&object.path).extension().is_some_and(|it| it == "tar");
+    let written = tokio::task::spawn_blocking(move || {
+        if is_directory {
+            tarball::unpack(file.reopen()?, &into)
+        } else {
+            keep(file, &into, &parent)
+        }
+    });
+    written.await.unwrap_or_else(|error| Err(error.into())).map_err(failed)
+}
+
 /// Downloads a blob into a temporary file, and checks its digest.
 async fn download(
     client: &Client,
+    id: BlobId,
+    directory: &Path,
+    bar: &ProgressBar,
+) -> Result<NamedTempFile, Failure> {
+    download_from(client, &format!("/data/{id}/content"), id, directory, bar).await
+}
+
+async fn download_from(
+    client: &Client,
+    route: &str,
     id: BlobId,
     directory: &Path,
     bar: &ProgressBar,
@@ -124,7 +164,7 @@ async fn download(
         bar.inc(piece.len() as u64);
         file.write_all(piece)
     };
-    client.download(&format!("/data/{id}/content"), write).await?;
+    client.download(route, write).await?;
     let found = BlobId(hasher.finalize().into());
     if found != id {
         return Err(Failure::failed(format!(

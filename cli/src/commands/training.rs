@@ -3,6 +3,7 @@
 mod assignment;
 mod compare;
 mod curves;
+mod export;
 mod import;
 mod manifest;
 mod metrics;
@@ -102,6 +103,8 @@ pub(crate) enum Training {
     },
     /// Print the digest of the champion, or of another model, or download it.
     Model(model::ModelFlags),
+    /// Download the shards, models and states of many generations, from the archive or the cluster.
+    Export(export::ExportFlags),
     /// List all champions, all changes of the spec, and the games that were dropped or replaced.
     ///
     /// --json prints the champions; the others are the `revisions` and `removals` of `show --json`.
@@ -192,7 +195,7 @@ pub(crate) enum Training {
         pairs: u32,
     },
     /// Delete a Training that is paused or complete. Its models and games are deleted, unless they
-    /// have a name.
+    /// have a name. Its archive stays.
     #[command(visible_alias = "delete")]
     Forget {
         /// The Training.
@@ -234,6 +237,7 @@ pub(crate) async fn run(
         }
         Training::Watch { id } => return watch(client, &id, json).await,
         Training::Model(flags) => return model::run(client, flags, json).await,
+        Training::Export(flags) => return export::run(client, flags, json).await,
         Training::History { id } => {
             let status = status(client, &id, 0).await?;
             return print(json, &status.history, |_| view::history(&status));

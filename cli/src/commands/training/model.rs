@@ -1,13 +1,15 @@
 //! `ringrift training model`.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use ringrift_client::Client;
 use ringrift_core::id::RunId;
+use ringrift_wire::data::BlobStatus;
+use ringrift_wire::problem::Code;
 use ringrift_wire::training::GenerationStatus;
 
-use super::{generation, status};
+use super::{export, generation, status};
 use crate::output::{self, Failure, print};
 use crate::transfer;
 
@@ -53,9 +55,34 @@ pub(super) async fn run(
         .as_deref()
         .ok_or_else(|| Failure::failed(format!("g{number} of {id} has no trainer's state")))?;
     if let Some(path) = &flags.output {
-        transfer::get(client, digest.parse().map_err(Failure::failed)?, path).await?;
+        let blob = client.get::<BlobStatus>(&format!("/data/{digest}")).await;
+        if blob.is_err_and(|error| error.problem().is_some_and(|it| it.code == Code::NotFound)) {
+            download_archived(client, id, number, digest, path).await?;
+        } else {
+            transfer::get(client, digest.parse().map_err(Failure::failed)?, path).await?;
+        }
     }
     print(json, found, |_| output::line(digest))
+}
+
+async fn download_archived(
+    client: &Client,
+    id: &RunId,
+    number: u32,
+    digest: &str,
+    path: &Path,
+) -> Result<(), Failure> {
+    let files = export::files(client, id, number).await?.files;
+    let file = files.iter().find(|file| file.digest == digest && !file.lost).ok_or_else(|| {
+        Failure::failed(format!(
+            "{id} has deleted that file of g{number}; `ringrift training update {id} archive=true` keeps all from now on"
+        ))
+    })?;
+    if path.symlink_metadata().is_ok() {
+        let text = format!("{} exists already; name a path that does not", path.display());
+        return Err(Failure::usage(text));
+    }
+    export::download(client, id, file, path).await
 }
 
 async fn print_shards(

@@ -256,6 +256,11 @@ pub(super) async fn run(
     if started.revision == 0 && started.settled == 0 && declared != start.spec {
         declare(client, &id, declared, &start.spec).await;
     }
+    if !start.spec.archive && started.settled == 0 {
+        output::note(&format!(
+            "{id} deletes games that leave its replay buffer, and most old models; `archive=true` keeps them in the cluster's store"
+        ));
+    }
     if wait {
         output::note(&format!(
             "{id} continues if you stop watching; `ringrift training show {id}` shows its status"

@@ -1,8 +1,8 @@
 //! A Training for people: first whether it gets stronger, then what it does now, then its generations.
 
 use ringrift_wire::training::{
-    GenerationState, GenerationStatus, ReignStatus, RemovalStatus, RevisionStatus, TrainingList,
-    TrainingPhase, TrainingStatus, TrainingSummary,
+    GenerationState, GenerationStatus, ModelFile, ReignStatus, RemovalStatus, RevisionStatus,
+    TrainingList, TrainingPhase, TrainingStatus, TrainingSummary,
 };
 
 use crate::output;
@@ -197,6 +197,15 @@ pub(super) fn show(status: &TrainingStatus) {
     output::line(&format!("\n{}", header()));
     for generation in &status.generations {
         output::line(&line(generation, lowest, (highest - lowest) / f64::from(BAR_STEPS_MAX)));
+    }
+    for (place, words) in
+        [(ModelFile::Archived, "only in the archive"), (ModelFile::Deleted, "deleted")]
+    {
+        let models = status.generations.iter().filter(|it| it.model_file.as_ref() == Some(&place));
+        let names = Vec::from_iter(models.map(|it| format!("g{}", it.generation)));
+        if !names.is_empty() {
+            output::line(&format!("models that are {words}: {}", names.join(" ")));
+        }
     }
 }
 

@@ -88,7 +88,26 @@ class TrainingRun:
         digest = row.get("trainer_state" if state else "model")
         if digest is None:
             raise RingRiftError("NOT_FOUND", f"g{row['generation']} of {self.training_id} has no trainer's state")
-        return blobs.download(self._agents, digest, path)
+        if not state and row.get("model_file", "kept") == "kept":
+            return blobs.download(self._agents, digest, path)
+        flags = [*(["--state"] if state else []), f"--output={os.fspath(path)}"]
+        blobs.run_cli(self._agents, "training", "model", *flags, "--", self.training_id, str(row["generation"]))
+        return Path(path)
+
+    def export(
+        self,
+        directory: str | os.PathLike[str],
+        first: int | str = 0,
+        last: int | str | None = None,
+        *,
+        follow: bool = False,
+    ) -> Path:
+        """Downloads the shards, models and states of these generations. `follow` waits for those that are to come."""
+        flags = [f"--from={number_of(first)}", *(["--follow"] if follow else [])]
+        if last is not None:
+            flags.append(f"--to={number_of(last)}")
+        blobs.run_cli(self._agents, "training", "export", *flags, "--", self.training_id, os.fspath(directory))
+        return Path(directory)
 
     def update(
         self,

@@ -15,6 +15,7 @@ from .. import blobs, bundle
 from ..agents import Agents, encode
 from ..blobs import AnyPath
 from ..problem import invalid
+from ..progress import warn_once
 from .definition import Training
 from .request import BUNDLE, UPLOAD_VARIABLE, request_of
 from .source import IS_IMPORTING
@@ -69,7 +70,10 @@ def start(
     shards = "".join(f"{os.fspath(shard)}\n" for shard in games)
     flags = [f"--{name}={os.fspath(path)}" for name, path in (("model", model), ("state", state)) if path is not None]
     if not flags and not shards:
-        return agents.post("/trainings", request)
+        started = agents.post("/trainings", request)
+        if not request["spec"].get("archive") and not started["settled"]:
+            warn_once("a Training deletes old games and most old models; Training(archive=True) keeps them")
+        return started
     # The command line stores directories, and keeps thousands of shards alive until the Training refers to them.
     with tempfile.TemporaryDirectory(prefix="ringrift-") as directory:
         file, listing = Path(directory, "training.json"), Path(directory, "games")
