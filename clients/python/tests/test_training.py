@@ -95,6 +95,26 @@ class Trainings(WithFile):
         training.enter(fork.model())
         self.assertEqual(training.wait(timeout=SECONDS_MAX)["champion_digest"], fork.model())
 
+    def test_a_run_is_brought_waits_for_data_and_is_exported(self):
+        source = self.finished({"generations": 1})
+        model, state = (source.download(self.directory / name, state=name == "state") for name in ("model", "state"))
+        shards = sorted(source.export(self.directory / "export").glob("g00001/shards/*"))
+        lineage = self.type("training", "model", source.training_id, "--shards").stdout
+        self.assertEqual(len(shards), len(lineage.splitlines()))
+        head = "def train(model, step):\n"
+        self.edit(
+            (head, head + "    if step.generation == 1: return {'not_yet': True}\n"),
+            ('{"parts"', '{"total": step.total_positions, "parts"'),
+        )
+        training = self.finished({}, model=model, state=state, games=shards, positions_before=1_000_000)
+        first, second = training.status()["generations"][1:]
+        self.assertEqual((first["model"], first["findings"]), (None, ["its trainer needed more games"]))
+        self.assertGreater(second["metrics"]["total"], 1_000_000 + first["positions"] + second["positions"])
+        self.assertGreater(second["metrics"]["parts"], source.status()["generations"][1]["metrics"]["parts"])
+        self.assertEqual(training.replay(2, replace=True), [])
+        training.drop_games(2, [0], "truncated")
+        self.assertEqual([removal["shards"] for removal in training.status()["removals"]], [[0]])
+
     def test_curves_appear_while_the_trainer_runs_and_stay(self):
         go = self.directory / "go"
         wait = f"    while not os.path.exists({str(go)!r}): __import__('time').sleep(0.05)\n"

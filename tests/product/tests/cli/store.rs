@@ -3,6 +3,7 @@
 mod damage;
 mod faults;
 mod safety;
+mod trainings;
 
 use std::fs;
 use std::path::{Path, PathBuf};
