@@ -95,7 +95,7 @@ spot: static ## a Training and long tasks for ten minutes while all machines van
 	@tests/scripts/packages python3
 	@PYTHONPATH=tests/scripts/programs tests/scripts/spot/run $(STATIC) $(TARGET)/spot
 
-soak: wheel ## a Training for an hour, and whether memory or disk grow; MINUTES=60
+soak: wheel ## a Training with an archive for an hour, whether memory or disk grow, and its export; MINUTES=60
 	@tests/scripts/packages python3-venv
 	@tests/scripts/programs/run $(TARGET)/wheel tests/scripts/programs/soak.py $(or $(MINUTES),60)
 
