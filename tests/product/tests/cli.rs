@@ -12,6 +12,7 @@ mod doctor;
 mod engines;
 mod faults;
 mod files;
+mod go_gate;
 mod kubectl;
 mod large;
 mod leaving;

@@ -37,8 +37,9 @@ impl Machine {
             late_archive(training, now),
             self.equal_pairs(training),
         ];
-        let of_runs =
-            active.flat_map(|run| [self.failing_attempt(run), self.hang(training, run, now)]);
+        let of_runs = active.flat_map(|run| {
+            [self.failing_attempt(run), unplayed_match(run), self.hang(training, run, now)]
+        });
         own.into_iter().chain(of_runs).flatten().map(for_training).collect()
     }
 
@@ -103,6 +104,13 @@ impl Machine {
             retried.or_else(|| run.ledger.tasks.failed.values().next().map(|end| &*end.text))?;
         Some(format!("an attempt of {} failed: {}", run.id, in_one_line(error)))
     }
+}
+
+/// Each try may take minutes, and the match fails only after several.
+fn unplayed_match(run: &Run) -> Option<String> {
+    let has_no_pair = run.spec.play().is_some() && run.ledger.pairs.iter().all(|it| it.is_empty());
+    let first = run.failures.first().filter(|_| has_no_pair)?;
+    Some(format!("a pair of {} failed: {}", run.id, first.error))
 }
 
 fn impassable_gate(training: &Training) -> Option<String> {
