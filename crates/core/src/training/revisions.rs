@@ -11,7 +11,7 @@ use alloc::vec::Vec;
 use ringrift_spec::program::workspace::Workspace;
 use serde::{Deserialize, Serialize};
 
-use super::{Initial, Model, Order, Stage, Training, TrainingSpec};
+use super::{GateMode, Initial, Model, Order, Stage, Training, TrainingSpec};
 use crate::check::{Checked, refuse_if, within};
 use crate::id::CallerName;
 use crate::limits;
@@ -205,6 +205,10 @@ impl Training {
         {
             refuse_if(differs, field, || "cannot be changed; start another Training".into())?;
         }
+        let old_network_plays = new.plays_on() && self.champion().unwrap_or(0) == 0;
+        refuse_if(old_network_plays && new.gate_mode() == GateMode::None, "gate", || {
+            "must test the candidates until the new network has passed; or use `ringrift training promote`".into()
+        })?;
         for (at, baseline) in new.baselines.iter().enumerate() {
             let name = &baseline.name;
             let last = (0..=self.revision()).rev().find_map(|it| self.spec_at(it).baseline(name));

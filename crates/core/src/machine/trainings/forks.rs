@@ -51,6 +51,11 @@ impl Machine {
         };
         let model = match forked.model {
             _ if spec.initial != Initial::Forked && !plays_on => None,
+            _ if number == 0 && source.new_network.is_some() && !plays_on => {
+                return Err(refuse(format!(
+                    "is g0, the old network of {training}; to go on with the new one, give its newest model and state with --model, --state and --play-on"
+                )));
+            }
             _ if forked.has_diverged() => {
                 return Err(refuse(format!("is g{number}, which has diverged")));
             }

@@ -79,6 +79,7 @@ fn the_old_champion_plays_until_a_new_network_passes_and_is_never_its_parent() {
     let fork = Some(ForkPoint { training: id(), generation: None, plays_on: true });
     world.replace_by_fork(TrainingSpec { fork, seed: 9, ..spec(Order::Lockstep(0), 6) });
     world.weak = (1..=4).collect();
+    assert!(world.update(|spec| spec.gate = None).is_err(), "the first model would replace it");
     let training = world.rest().clone();
     assert_eq!(training.digest(0), Some(old));
     assert_eq!(each(&training, |it| it.player), [0, 0, 0, 0, 0, 5]);
