@@ -413,7 +413,11 @@ impl Planner<'_> {
     /// Says how many positions there are up to a generation, if they are too few for a training.
     fn lacking_positions(&self, number: u32) -> Option<String> {
         let needed = self.training.spec.positions_to_begin;
-        let had = self.training.positions_between(0, number);
+        // Those of a fork's source count, and those that a person has only named do not.
+        let had = self
+            .training
+            .total_positions(number)
+            .saturating_sub(self.training.spec.positions_before);
         (had < needed).then(|| {
             format!("no training yet: {had} of the {needed} positions of learning.positions_min")
         })
