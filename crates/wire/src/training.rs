@@ -45,10 +45,8 @@ pub struct StartTraining {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ImportPlan {
-    /// The start, with any digest for the first model and its state, and with one in `initial.games` if it has shards.
+    /// The start, with a digest of zeros for each file or directory to upload.
     pub start: StartTraining,
-    /// The number of its shards.
-    pub shards: usize,
     /// The files and directories to upload.
     pub uploads: usize,
     /// Their bytes together.

@@ -34,7 +34,7 @@ pub(super) fn listed(list: &Path) -> Result<Vec<PathBuf>, Failure> {
     if paths.is_empty() { Err(file::unreadable(list, "it lists no shard")) } else { Ok(paths) }
 }
 
-fn as_digest(path: &Path) -> Option<BlobId> {
+pub(super) fn as_digest(path: &Path) -> Option<BlobId> {
     path.to_string_lossy().parse().ok()
 }
 

@@ -37,7 +37,7 @@ pub(crate) struct NewTraining {
     /// Its id, instead of that in the file.
     #[arg(long)]
     id: Option<RunId>,
-    /// The queue of its runs; it must exist [default: that of the file, else RINGRIFT_QUEUE, else `default`].
+    /// The queue of its runs; it must exist [default: that of the file, and in place of `default` that of RINGRIFT_QUEUE].
     #[arg(long)]
     queue: Option<String>,
     #[arg(long, env = "RINGRIFT_QUEUE", hide = true)]
@@ -170,11 +170,11 @@ impl NewTraining {
         let (uploads, bytes) = import::measure(&paths)?;
         if uploads > 0 {
             let mut start = read.start.clone();
-            let placeholders = paths.len() - games.len().saturating_sub(1);
-            let placeholders = vec![BlobId([0; 32]).to_string(); placeholders];
+            let placeholder = |path: &&PathBuf| import::as_digest(path).unwrap_or(BlobId([0; 32]));
+            let placeholders = paths.iter().map(placeholder).map(String::from).collect();
             self.fill(&mut start.spec.initial, &start.training_id, placeholders)?;
             if starts {
-                let plan = ImportPlan { start, shards: games.len(), uploads, bytes };
+                let plan = ImportPlan { start, uploads, bytes };
                 self.check(client, plan, &read.spelling).await?;
             }
         }
@@ -255,6 +255,10 @@ pub(super) async fn run(
     let id = started.training_id.parse::<RunId>().map_err(|it| Failure::failed(it.to_string()))?;
     if started.revision == 0 && started.settled == 0 && declared != start.spec {
         declare(client, &id, declared, &start.spec).await;
+    }
+    if new.model.is_some() && new.state.is_none() && start.spec.train.state && started.settled == 0
+    {
+        output::note("the trainer begins without a state; --state brings one");
     }
     if !start.spec.archive && started.settled == 0 {
         output::note(&format!(

@@ -27,7 +27,7 @@ pub(crate) fn bytes_max(path: &str) -> usize {
     let is_batch = matches!(path, "/work/add_batch" | "/work/complete_batch" | "/swim/call")
         || path.ends_with("/data/compare")
         // A spec may list the shards of a whole window.
-        || path == "/trainings"
+        || matches!(path, "/trainings" | "/imports/check")
         || path.starts_with("/trainings/") && path.ends_with("/orders");
     if is_batch { BATCH_BODY_BYTES_MAX } else { BODY_BYTES_MAX }
 }

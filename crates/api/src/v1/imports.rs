@@ -2,8 +2,9 @@
 
 use axum::Json;
 use axum::extract::State;
+use ringrift_blobs::data::DataError;
 use ringrift_core::command::Command;
-use ringrift_core::data::UploadUsage;
+use ringrift_core::data::{BlobId, DataWord, UploadUsage};
 use ringrift_core::id::{QueueName, RunId};
 use ringrift_core::limits;
 use ringrift_core::machine::Machine;
@@ -32,10 +33,6 @@ pub(crate) async fn check(
     let id: RunId = convert::id("training_id", &training_id)?;
     let queue: QueueName = convert::id("queue", &queue)?;
     let mut spec = training_specs::admitted(&app, &id, spec).await?;
-    if plan.shards > limits::WINDOW_SHARDS_MAX {
-        let problem = format!("may have {} shards, not {}", limits::WINDOW_SHARDS_MAX, plan.shards);
-        return Err(Failure::invalid("spec.initial.games", problem));
-    }
     let checked = app.requests.view(|machine| {
         if let Some(caller) = caller::current() {
             let change = TrainingChange::Start {
@@ -48,25 +45,39 @@ pub(crate) async fn check(
             allowed.map_err(|text| Failure::problem(Code::Forbidden, text))?;
         }
         if let Some(known) = machine.trainings().get(&id) {
-            take_imports(&mut spec, known.spec_at(0), plan.shards);
+            take_imports(&mut spec, known.spec_at(0));
         }
         let is_new = machine.check_start(&id, &queue, &spec, None)?.is_some();
-        if is_new { check_room(machine, &plan) } else { Ok(()) }
+        if !is_new {
+            return Ok(());
+        }
+        check_digests(machine, &spec)?;
+        check_room(machine, &plan)
     });
     checked.await??;
     Ok(Json(plan))
 }
 
 /// The files may be those with which the Training has started.
-fn take_imports(spec: &mut TrainingSpec, first: &TrainingSpec, shards: usize) {
+fn take_imports(spec: &mut TrainingSpec, first: &TrainingSpec) {
     if let (Initial::Model(own), Initial::Model(model)) = (&mut spec.initial, &first.initial) {
         *own = *model;
     }
     spec.initial_state = spec.initial_state.map(|own| first.initial_state.unwrap_or(own));
     if let (Some(own), Some(imported)) = (&mut spec.imported, &first.imported)
-        && imported.shards.len() == shards
+        && imported.shards.len() == own.shards.len()
     {
         own.shards.clone_from(&imported.shards);
+    }
+}
+
+fn check_digests(machine: &Machine, spec: &TrainingSpec) -> Result<(), Failure> {
+    let words = spec.data_words().unwrap_or_default();
+    let shards = spec.imported.iter().flat_map(|imported| imported.shards.iter().copied());
+    let mut named = words.iter().filter_map(DataWord::blob).chain(shards);
+    match named.find(|id| *id != BlobId([0; 32]) && !machine.catalog().blobs().contains_key(id)) {
+        Some(unknown) => Err(Failure::invalid("data", DataError::Unknown(unknown).to_string())),
+        None => Ok(()),
     }
 }
 
