@@ -221,6 +221,14 @@ pub struct Played {
 }
 
 impl Played {
+    /// Gives a shard other games and positions, if the sizes are known.
+    pub(crate) fn resize(&mut self, shard: usize, size: [u32; 2]) {
+        let Some(known) = Arc::make_mut(&mut self.sizes).get_mut(shard) else { return };
+        let old = core::mem::replace(known, size);
+        self.games = (self.games + u64::from(size[0])).saturating_sub(old[0].into());
+        self.positions = (self.positions + u64::from(size[1])).saturating_sub(old[1].into());
+    }
+
     /// The games and the positions of a shard, or else their means.
     pub(crate) fn size_of(&self, shard: usize) -> [u32; 2] {
         let mean =
@@ -473,6 +481,8 @@ pub enum TrainingStep {
     Release,
     /// The trainer wants more games, so the generation gets no model.
     NotYet,
+    /// As [`Self::Replayed`], with the games and positions of each of these shards, for those that replace others.
+    Replaced(Vec<(u32, BlobId)>, Vec<[u32; 2]>),
 }
 
 impl TrainingChange {

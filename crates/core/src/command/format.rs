@@ -341,7 +341,7 @@ fn of_training(change: &TrainingChange) -> u16 {
 /// A step needs no format for what the spec of its Training has brought, such as reactions.
 fn of_training_step(step: &TrainingStep) -> u16 {
     match step {
-        TrainingStep::Release | TrainingStep::NotYet => FORMAT_12,
+        TrainingStep::Release | TrainingStep::NotYet | TrainingStep::Replaced(_, _) => FORMAT_12,
         TrainingStep::Submit(_, _, Some(lesson)) => of_lesson(lesson),
         TrainingStep::Diverged { pauses: _ } | TrainingStep::Matched(_) => FORMAT_11,
         TrainingStep::Measured(_, _)

@@ -450,7 +450,13 @@ impl Planner<'_> {
             generation.played.as_ref().is_some_and(|played| !played.shards.is_empty());
         (is_in_window && (self.to_replay(generation).next().is_some() || has_run())).then(|| {
             self.of_run(number, Stage::Replay, |run| {
-                results::replayed(run).map(TrainingStep::Replayed)
+                let replayed = results::replayed(run)?;
+                if generation.wanted_replacement.is_none() {
+                    return Some(TrainingStep::Replayed(replayed));
+                }
+                let spec = self.training.spec_of(Stage::Replay, number);
+                let sizes = results::played(results::shards(run)?.values(), spec, None).sizes;
+                Some(TrainingStep::Replaced(replayed, sizes.to_vec()))
             })
         })
     }

@@ -51,6 +51,12 @@ impl Machine {
         by: Option<CallerName>,
     ) -> Result<(), Refusal> {
         let removal = Removal { is_replacement: true, ..self.new_removal(id, by)? };
+        if self.generation(id, number)?.is_excluded {
+            return Err(invalid(
+                "generation",
+                format!("is g{number}, whose games have left the window"),
+            ));
+        }
         self.ask_for_replay(id, number)?;
         self.generation(id, number)?.wanted_replacement = Some(Box::new(removal));
         Ok(())
@@ -62,6 +68,7 @@ impl Machine {
         id: &RunId,
         number: u32,
         replayed: &[(u32, BlobId)],
+        sizes: &[[u32; 2]],
     ) -> Result<(), Refusal> {
         let catalog = Arc::clone(&self.facts.catalog);
         let now = self.facts.now;
@@ -75,7 +82,7 @@ impl Machine {
         let mut shards = played.shards.to_vec();
         let mut same = 0;
         let mut differing = Vec::new();
-        for (index, new) in replayed {
+        for (at, (index, new)) in replayed.iter().enumerate() {
             let Some(old) = kept.get(index) else { continue };
             if old == new {
                 same += 1;
@@ -84,6 +91,9 @@ impl Machine {
             differing.push(*index);
             if let Some(replacement) = &mut replacement {
                 replacement.shards.insert(*index, *old);
+                if let Some(size) = sizes.get(at) {
+                    played.resize(*index as usize, *size);
+                }
             }
             if (replacement.is_some() || catalog.is_lost_to_training(*old, format))
                 && let Some(shard) = shards.get_mut(*index as usize)

@@ -52,7 +52,8 @@ impl Machine {
                 };
                 self.crown_by_hand(id, champion, *model, &order)?;
             }
-            TrainingStep::Replayed(shards) => self.take_replay(id, number, shards)?,
+            TrainingStep::Replayed(shards) => self.take_replay(id, number, shards, &[])?,
+            TrainingStep::Replaced(shards, sizes) => self.take_replay(id, number, shards, sizes)?,
             TrainingStep::Trained(model) => self.take_model(id, number, **model)?,
             TrainingStep::Measured(model, metrics) => {
                 self.generation(id, number)?.metrics = metrics.clone();

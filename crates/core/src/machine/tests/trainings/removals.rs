@@ -33,10 +33,12 @@ fn a_replay_names_the_shards_that_differ_and_replaces_them_only_if_asked() {
         (&vec![0, 1, 2], old.clone())
     );
 
+    world.bad = &["t.g2.replay"];
     world.change(TrainingChange::Replace { generation: 2, by: None }).unwrap();
     let [removal] = &world.rest().generations[2].removals[..] else { panic!("one removal") };
     assert_eq!(removal.shards, BTreeMap::from_iter(old.clone()));
     assert_eq!(manifest(&world, 4).lines().count(), 12);
+    assert_eq!(world.training().generations[4].lesson.unwrap().positions, 930, "by the new sizes");
     assert!(old.iter().all(|(_, shard)| !manifest(&world, 4).contains(&shard.to_string())));
 }
 
