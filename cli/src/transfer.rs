@@ -6,11 +6,12 @@ use std::os::unix::fs::{FileExt as _, PermissionsExt as _};
 use std::path::Path;
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressFinish, ProgressStyle};
-use ringrift_client::Client;
+use ringrift_client::{Client, ClientError};
 use ringrift_core::data::BlobId;
 use ringrift_core::id::RunId;
 use ringrift_snapshot::{Access, Part, SendError, Snapshot, StoredSnapshot, tarball};
 use ringrift_wire::data::BlobStatus;
+use ringrift_wire::problem::Code;
 use ringrift_wire::training::ArchiveObject;
 use tempfile::NamedTempFile;
 
@@ -108,13 +109,13 @@ pub(crate) async fn get(client: &Client, id: BlobId, path: &Path) -> Result<(), 
     unpacked.unwrap_or_else(|error| Err(error.into())).map_err(failed)
 }
 
-/// Writes an object of a Training's archive to a new path, as a file or a directory.
+/// Writes an object of a Training's archive to a new path, as a file or a directory. Returns false if the archive lacks it.
 pub(crate) async fn get_archived(
     client: &Client,
     training: &RunId,
     object: &ArchiveObject,
     path: &Path,
-) -> Result<(), Failure> {
+) -> Result<bool, Failure> {
     let failed =
         |error: io::Error| Failure::failed(format!("cannot write {}: {error}", path.display()));
     let into = std::path::absolute(path).map_err(failed)?;
@@ -124,7 +125,10 @@ pub(crate) async fn get_archived(
     announce(&bar, object.bytes);
     let route = format!("/trainings/{training}/archive?path={}", object.path);
     let checksum = object.checksum.parse().map_err(Failure::failed)?;
-    let file = download_from(client, &route, checksum, &parent, &bar).await?;
+    let file = match download_from(client, &route, checksum, &parent, &bar).await? {
+        Err(error) if is_not_found(&error) => return Ok(false),
+        file => file?,
+    };
     let is_directory = Path::new(&object.path).extension().is_some_and(|it| it == "tar");
     let written = tokio::task::spawn_blocking(move || {
         if is_directory {
@@ -133,7 +137,20 @@ pub(crate) async fn get_archived(
             keep(file, &into, &parent)
         }
     });
-    written.await.unwrap_or_else(|error| Err(error.into())).map_err(failed)
+    written.await.unwrap_or_else(|error| Err(error.into())).map_err(failed)?;
+    Ok(true)
+}
+
+fn is_not_found(error: &ClientError) -> bool {
+    error.problem().is_some_and(|problem| problem.code == Code::NotFound)
+}
+
+/// Whether the cluster knows a blob.
+pub(crate) async fn is_known(client: &Client, id: BlobId) -> Result<bool, Failure> {
+    match client.get::<BlobStatus>(&format!("/data/{id}")).await {
+        Err(error) if is_not_found(&error) => Ok(false),
+        status => Ok(status.map(|_known| true)?),
+    }
 }
 
 /// Downloads a blob into a temporary file, and checks its digest.
@@ -143,16 +160,17 @@ async fn download(
     directory: &Path,
     bar: &ProgressBar,
 ) -> Result<NamedTempFile, Failure> {
-    download_from(client, &format!("/data/{id}/content"), id, directory, bar).await
+    Ok(download_from(client, &format!("/data/{id}/content"), id, directory, bar).await??)
 }
 
+/// The inner error is that of the request.
 async fn download_from(
     client: &Client,
     route: &str,
     id: BlobId,
     directory: &Path,
     bar: &ProgressBar,
-) -> Result<NamedTempFile, Failure> {
+) -> Result<Result<NamedTempFile, ClientError>, Failure> {
     let failed = |error: io::Error| {
         Failure::failed(format!("cannot write in {}: {error}", directory.display()))
     };
@@ -164,7 +182,9 @@ async fn download_from(
         bar.inc(piece.len() as u64);
         file.write_all(piece)
     };
-    client.download(route, write).await?;
+    if let Err(error) = client.download(route, write).await {
+        return Ok(Err(error));
+    }
     let found = BlobId(hasher.finalize().into());
     if found != id {
         return Err(Failure::failed(format!(
@@ -172,7 +192,7 @@ async fn download_from(
         )));
     }
     file.rewind().map_err(failed)?;
-    Ok(file)
+    Ok(Ok(file))
 }
 
 /// Gives a downloaded file its name. A plain blob has no mode, so programs are known by their first bytes.

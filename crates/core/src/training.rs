@@ -183,7 +183,10 @@ pub struct Generation {
     /// The ids of its batches that are in the archive.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub archived: Vec<Moment>,
-    /// Whether one of them has its model.
+    /// Its batches up to this id have games that `retrain` has discarded.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub discarded_until: Option<Moment>,
+    /// Whether one of its archived batches has its model.
     #[serde(default, skip_serializing_if = "is_default")]
     pub has_archived_model: bool,
 }

@@ -5,8 +5,6 @@ use std::process::ExitCode;
 
 use ringrift_client::Client;
 use ringrift_core::id::RunId;
-use ringrift_wire::data::BlobStatus;
-use ringrift_wire::problem::Code;
 use ringrift_wire::training::GenerationStatus;
 
 use super::{export, generation, status};
@@ -55,11 +53,11 @@ pub(super) async fn run(
         .as_deref()
         .ok_or_else(|| Failure::failed(format!("g{number} of {id} has no trainer's state")))?;
     if let Some(path) = &flags.output {
-        let blob = client.get::<BlobStatus>(&format!("/data/{digest}")).await;
-        if blob.is_err_and(|error| error.problem().is_some_and(|it| it.code == Code::NotFound)) {
-            download_archived(client, id, number, digest, path).await?;
+        let blob = digest.parse().map_err(Failure::failed)?;
+        if transfer::is_known(client, blob).await? {
+            transfer::get(client, blob, path).await?;
         } else {
-            transfer::get(client, digest.parse().map_err(Failure::failed)?, path).await?;
+            download_archived(client, id, number, digest, path).await?;
         }
     }
     print(json, found, |_| output::line(digest))
@@ -72,17 +70,19 @@ async fn download_archived(
     digest: &str,
     path: &Path,
 ) -> Result<(), Failure> {
-    let files = export::files(client, id, number).await?.files;
-    let file = files.iter().find(|file| file.digest == digest && !file.lost).ok_or_else(|| {
-        Failure::failed(format!(
-            "{id} has deleted that file of g{number}; `ringrift training update {id} archive=true` keeps all from now on"
-        ))
-    })?;
     if path.symlink_metadata().is_ok() {
         let text = format!("{} exists already; name a path that does not", path.display());
         return Err(Failure::usage(text));
     }
-    export::download(client, id, file, path).await
+    let files = export::files(client, id, number).await?.files;
+    if let Some(file) = files.iter().find(|file| file.digest == digest && !file.lost)
+        && export::download(client, id, file, path).await?
+    {
+        return Ok(());
+    }
+    Err(Failure::failed(format!(
+        "that file of g{number} is deleted; `ringrift training update {id} archive=true` keeps all from now on"
+    )))
 }
 
 async fn print_shards(

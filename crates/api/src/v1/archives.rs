@@ -1,5 +1,6 @@
 //! The files of a Training's generations, and the objects of its archive.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 
@@ -60,22 +61,25 @@ pub(crate) async fn files(
         .await?;
     let training = training?;
     let not_begun = || Failure::invalid("generation", format!("g{generation} has not begun"));
-    let mut batches = training.generation(generation).ok_or_else(not_begun)?.archived.clone();
-    batches.sort();
-    let mut archived = Vec::new();
-    for batch in batches {
+    let mut archived = BTreeMap::new();
+    for &batch in &training.generation(generation).ok_or_else(not_begun)?.archived {
         let directory = GenerationFile::directory(generation);
         let path = format!("{directory}/{}", TrainingArchive::index_name(batch));
         let index = read_index(&archive_of(&app, &training)?, &path).await;
-        archived.extend(index.map_err(|error| unreadable(&path, &error))?);
+        archived.insert(batch, index.map_err(|error| unreadable(&path, &error))?);
     }
     let merge = move || Json(convert::training::files(&training, generation, &catalog, archived));
     app.requests.compute(merge).await
 }
 
+/// One that its owner has deleted is empty.
 async fn read_index(archive: &TrainingArchive, path: &str) -> io::Result<Vec<GenerationFile>> {
+    let content = match archive.get(path).await {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
+        content => content?,
+    };
     let mut text = String::new();
-    StreamReader::new(archive.get(path).await?).read_to_string(&mut text).await?;
+    StreamReader::new(content).read_to_string(&mut text).await?;
     text.lines().map(|line| Ok(serde_json::from_str(line)?)).collect()
 }
 

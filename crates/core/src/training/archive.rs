@@ -4,12 +4,14 @@
 //! thinning of models need not know of the archive.
 
 use alloc::collections::BTreeSet;
+use alloc::string::{String, ToString as _};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Model, Training};
+use super::league::opponent_among;
+use super::{Model, Opponent, Training};
 use crate::data::{BlobId, Catalog};
 use crate::limits;
 use crate::time::{Moment, Span};
@@ -24,7 +26,7 @@ pub struct ArchiveQueue {
     /// The batches.
     pub batches: Vec<Arc<ArchiveBatch>>,
     /// The id of the newest one that there was.
-    last: Moment,
+    pub(crate) last: Moment,
     /// Whether the Training's object is deleted, so that it only stays until the queue is empty.
     pub(crate) outlives_owner: bool,
 }
@@ -39,6 +41,23 @@ pub struct ArchiveBatch {
     pub generation: u32,
     /// The items.
     pub items: Vec<ArchiveItem>,
+    /// The champion that has played its shards. A `retrain` may give the generation another one.
+    player: u32,
+    /// Their opponents, as in a generation.
+    opponents: Vec<(Opponent, u32)>,
+}
+
+impl ArchiveBatch {
+    /// The champion that has played a shard, and its opponent. An imported one has none.
+    #[must_use]
+    pub fn players_of(&self, shard: u32) -> Vec<String> {
+        if self.generation == 0 {
+            return Vec::new();
+        }
+        let own = Opponent::Model(self.player);
+        let opponent = opponent_among(&self.opponents, shard).unwrap_or(&own);
+        [own.to_string(), opponent.to_string()].into()
+    }
 }
 
 /// A blob of a generation.
@@ -128,12 +147,20 @@ impl Training {
         if !self.spec.archive {
             return;
         }
-        let queue = &mut self.unarchived;
         for items in items.chunks(BATCH_ITEMS_MAX) {
-            queue.last = now.max(queue.last.after(Span(1)));
-            let batch = ArchiveBatch { id: queue.last, generation, items: items.to_vec() };
-            queue.batches.push(Arc::new(batch));
+            self.unarchived.last = now.max(self.unarchived.last.after(Span(1)));
+            let batch = self.batch(self.unarchived.last, generation, items.to_vec());
+            self.unarchived.batches.push(Arc::new(batch));
         }
+    }
+
+    /// Items of a generation as it is now.
+    #[must_use]
+    pub fn batch(&self, id: Moment, generation: u32, items: Vec<ArchiveItem>) -> ArchiveBatch {
+        let own = self.generation(generation);
+        let player = own.map_or(0, |own| own.player);
+        let opponents = own.map(|own| own.opponents.clone()).unwrap_or_default();
+        ArchiveBatch { id, generation, items, player, opponents }
     }
 
     /// Queues all that it retains, when it gets an archive.

@@ -26,6 +26,8 @@ pub struct Removal {
     pub is_replacement: bool,
     /// The positions that the window has lost with single shards.
     pub positions: u64,
+    /// Whether the generation was played anew since, so that only the history has it.
+    pub is_outdated: bool,
 }
 
 impl Generation {
@@ -37,21 +39,32 @@ impl Generation {
         all.filter(|(index, _)| !self.has_dropped(*index))
     }
 
+    fn current_removals(&self) -> impl Iterator<Item = &Removal> {
+        self.removals.iter().filter(|removal| !removal.is_outdated)
+    }
+
+    /// Lets it be played again. `last_batch` is the newest that its Training has queued for the archive.
+    pub(crate) fn discard_games(&mut self, last_batch: Option<Moment>) {
+        let Self { player, archived, mut removals, .. } = core::mem::take(self);
+        removals.iter_mut().for_each(|removal| removal.is_outdated = true);
+        *self = Self { player, archived, removals, discarded_until: last_batch, ..Self::default() };
+    }
+
     /// Whether a person has dropped this shard alone.
     #[must_use]
     pub fn has_dropped(&self, index: u32) -> bool {
-        let mut drops = self.removals.iter().filter(|removal| !removal.is_replacement);
+        let mut drops = self.current_removals().filter(|removal| !removal.is_replacement);
         drops.any(|removal| removal.shards.contains_key(&index))
     }
 
     /// Whether a person has dropped all its games.
     pub(crate) fn is_dropped(&self) -> bool {
-        self.removals.iter().any(|removal| removal.shards.is_empty())
+        self.current_removals().any(|removal| removal.shards.is_empty())
     }
 
     /// The positions that it has added.
     pub(crate) fn positions(&self) -> u64 {
-        let dropped = self.removals.iter().map(|removal| removal.positions).sum();
+        let dropped = self.current_removals().map(|removal| removal.positions).sum();
         self.played.as_ref().map_or(0, |played| played.positions.saturating_sub(dropped))
     }
 

@@ -39,12 +39,7 @@ impl fmt::Display for Opponent {
 impl Generation {
     /// `None` outside a league.
     pub fn opponent_of(&self, shard: u32) -> Option<&Opponent> {
-        let mut end = 0;
-        let found = self.opponents.iter().find(|(_, shards)| {
-            end += shards;
-            shard < end
-        });
-        found.map(|(opponent, _)| opponent)
+        opponent_among(&self.opponents, shard)
     }
 
     /// The models that play its games.
@@ -140,6 +135,16 @@ pub(super) fn newest_before(
 ) -> impl Iterator<Item = u32> {
     let size = if league.earlier > 0 { league.size } else { 0 };
     members.range(..player).rev().take(size as usize).copied()
+}
+
+/// The opponent of a shard, from the opponents in the order of the shards.
+pub(super) fn opponent_among(opponents: &[(Opponent, u32)], shard: u32) -> Option<&Opponent> {
+    let mut end = 0;
+    let found = opponents.iter().find(|(_, shards)| {
+        end += shards;
+        shard < end
+    });
+    found.map(|(opponent, _)| opponent)
 }
 
 fn sum(shares: &[(Opponent, f64)]) -> f64 {

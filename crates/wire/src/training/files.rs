@@ -92,12 +92,18 @@ impl GenerationFile {
         format!("g{generation:05}")
     }
 
+    /// The end of the name of a file with this digest.
+    #[must_use]
+    pub fn digits(digest: &str) -> String {
+        let digits = digest.rsplit(':').next().unwrap_or_default().chars();
+        digits.filter(char::is_ascii_hexdigit).take(NAME_DIGITS).collect()
+    }
+
     /// Its path without an extension, such as `g00012/shards/00003-3f9c1a2b4d5e6f70`.
     #[must_use]
     pub fn path(&self) -> String {
         let directory = Self::directory(self.generation);
-        let digits = self.digest.rsplit(':').next().unwrap_or_default().chars();
-        let digits: String = digits.filter(char::is_ascii_hexdigit).take(NAME_DIGITS).collect();
+        let digits = Self::digits(&self.digest);
         match (self.index, self.dropped) {
             (Some(index), false) => format!("{directory}/shards/{index:05}-{digits}"),
             (Some(index), true) => format!("{directory}/dropped/{index:05}-{digits}"),
@@ -116,12 +122,16 @@ pub struct FilesQuery {
 }
 
 /// Reply of `GET /trainings/{training_id}/files`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct GenerationFiles {
     /// Those that the archive or the cluster has. One without an `object` is a blob.
     pub files: Vec<GenerationFile>,
     /// Whether the generation had shards or a model that are in neither.
     pub has_deleted: bool,
+    /// The digests of the shards that were dropped or replaced, also if they are deleted.
+    pub removed: Vec<String>,
+    /// Whether all its games have left the replay buffer by a rollback or a person's order.
+    pub excluded: bool,
 }
 
 /// Query of `GET /trainings/{training_id}/archive`.

@@ -146,6 +146,7 @@ impl Machine {
         dropped.retain(|(model, stage)| {
             models.contains(model) || stage.older().is_some_and(|it| models.contains(&it))
         });
+        let last_batch = training.spec.archive.then_some(training.unarchived.last);
         for (number, generation) in (0..).zip(&mut training.generations).skip(1) {
             generation.is_abandoned =
                 number != kept && (generation.is_abandoned || models.contains(&number));
@@ -156,9 +157,7 @@ impl Machine {
                 generation.is_excluded = true;
             } else {
                 // It is played again, so the next window is not empty.
-                let archived = core::mem::take(&mut generation.archived);
-                *generation =
-                    Generation { player: generation.player, archived, ..Generation::default() };
+                generation.discard_games(last_batch);
                 dropped.push((number, Stage::Replay));
             }
         }

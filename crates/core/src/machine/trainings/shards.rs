@@ -169,6 +169,7 @@ impl Machine {
             shards: BTreeMap::new(),
             is_replacement: false,
             positions: 0,
+            is_outdated: false,
         })
     }
 

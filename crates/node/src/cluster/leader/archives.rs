@@ -98,7 +98,7 @@ async fn write_batch(
         Vec::from_iter(batch.items.iter().map(|item| (*item, bytes_of(machine.catalog(), item))))
     });
     let lines = futures::stream::iter(sizes).map(|(item, bytes)| async move {
-        let mut file = convert::training::file(training, batch.generation, &item);
+        let mut file = convert::training::file(training, batch, &item);
         match bytes {
             Some(bytes) => {
                 file.object = Some(data.put_into(archive, file.path(), item.digest, bytes).await?)

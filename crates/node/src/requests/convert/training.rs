@@ -241,6 +241,7 @@ fn generation(
         differing,
         removals: _,
         archived: _,
+        discarded_until: _,
         has_archived_model: _,
     } = generation;
     let [loss, holdout_loss] = generation.losses().map(|it| it.filter(|loss| loss.is_finite()));

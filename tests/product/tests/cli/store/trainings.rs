@@ -98,6 +98,13 @@ async fn an_archive_outlasts_an_absent_store_a_restore_and_the_training() {
         [1, 1]
     );
 
+    // The cluster still has the newest generation.
+    fs::remove_dir_all(archive.join("g00002")).unwrap();
+    fs::remove_dir_all(archive.join("g00006/shards")).unwrap();
+    let rest = new.run(&format!("training export t {}/rest --json", dir.display())).await;
+    assert_eq!(serde_json::from_str::<Value>(&rest).unwrap()["incomplete"], json!([2]));
+    assert_eq!(entries(&dir.join("rest/g00006/shards")).len(), 1);
+
     new.shows("training forget t", "is deleted").await;
     let tar = entries(&archive.join("g00001/shards")).remove(0);
     let listed = Command::new("tar").arg("-tf").arg(tar).output().await.unwrap();
@@ -125,6 +132,7 @@ async fn a_tenant_trains_in_its_queue_with_its_own_data() {
         ("--queue speech", "may use the queue vision only"),
         ("archive=true", "--archive-tenants"),
         ("window.positions_min=0", "positions_min"),
+        (&format!("candidate=blake3:{}", "1".repeat(64)), "is not known"),
     ] {
         let said = refusal(&tenant(&format!("{start} {more}")).await);
         assert!(said.contains(cause), "{more}: {said}");
@@ -156,6 +164,8 @@ async fn a_tenant_trains_in_its_queue_with_its_own_data() {
     for words in [
         "training model t --shards".to_owned(),
         format!("training export t {}/out", dir.display()),
+        "training drop-games t g2 --shard 0".to_owned(),
+        format!("training export t {}/out", dir.display()),
         "training start --fork t --id fork".to_owned(),
         "training update t games=3".to_owned(),
         "training pause t".to_owned(),
@@ -164,4 +174,12 @@ async fn a_tenant_trains_in_its_queue_with_its_own_data() {
         let output = tenant(&words).await;
         assert!(output.status.success(), "{words}: {output:?}");
     }
+    assert_eq!(
+        ["shards", "dropped"].map(|it| entries(&dir.join("out/g00002").join(it)).len()),
+        [1, 1]
+    );
+    let mixed = tenant(&format!("training export fork {}/out", dir.display())).await;
+    assert!(refusal(&mixed).contains("the export of another Training"));
+    let beyond = tenant(&format!("training export fork {}/far --from g50", dir.display())).await;
+    assert!(refusal(&beyond).contains("has only reached"));
 }

@@ -96,3 +96,30 @@ fn a_training_whose_object_is_deleted_stays_until_its_archive_is_whole() {
     }
     assert!(world.bench.machine.trainings().is_empty());
 }
+
+#[test]
+fn games_that_a_retrain_discards_keep_their_player_and_their_history() {
+    let mut world = Loop::new(archived(4), 1);
+    world.broken = "g2.train";
+    assert_eq!(world.rest().generations[3].player, 1);
+    let shards = [0].into();
+    world
+        .change(TrainingChange::DropGames {
+            generation: 3,
+            shards,
+            reason: String::new(),
+            by: None,
+        })
+        .unwrap();
+    world.broken = "none";
+    let retrain =
+        TrainingChange::Retrain { model: 0, reason: String::new(), by: None, drops_games: true };
+    world.change(retrain).unwrap();
+    let generation = world.rest().generations[3].clone();
+    assert_eq!((generation.removals.len(), generation.has_dropped(0)), (1, false));
+    let of_games =
+        due(&world).into_iter().filter(|it| it.generation == 3 && it.items[0].shard().is_some());
+    let seen =
+        of_games.map(|it| (it.players_of(0).join(" "), Some(it.id) <= generation.discarded_until));
+    assert_eq!(Vec::from_iter(seen), [("g1 g1".to_owned(), true), ("g0 g0".to_owned(), false)]);
+}

@@ -1,13 +1,16 @@
 //! The shards, models and states of a generation, for the archive and for exports.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use ringrift_core::data::Catalog;
-use ringrift_core::training::{ArchiveItem, ArchiveRole, Training};
+use ringrift_core::time::Moment;
+use ringrift_core::training::{ArchiveBatch, ArchiveItem, ArchiveRole, Generation, Training};
 use ringrift_wire::training::{FileKind, GenerationFile, GenerationFiles};
 
 /// A blob of a generation, without its object.
-pub fn file(training: &Training, number: u32, item: &ArchiveItem) -> GenerationFile {
+pub fn file(training: &Training, batch: &ArchiveBatch, item: &ArchiveItem) -> GenerationFile {
+    let number = batch.generation;
     let generation = training.generation(number);
     let (kind, size) = match item.role {
         ArchiveRole::Shard(_, size) => (FileKind::Shard, Some(size)),
@@ -18,20 +21,13 @@ pub fn file(training: &Training, number: u32, item: &ArchiveItem) -> GenerationF
         ArchiveRole::Window => (FileKind::Window, None),
         ArchiveRole::WindowChanges => (FileKind::WindowChanges, None),
     };
-    let mut players = Vec::new();
-    // Imported games have no players.
-    if let Some((index, generation)) = item.shard().zip(generation).filter(|_| number > 0) {
-        let player = format!("g{}", generation.player);
-        let opponent = generation.opponent_of(index).map_or(player.clone(), ToString::to_string);
-        players = vec![player, opponent];
-    }
     let lesson = generation.and_then(|it| it.lesson).filter(|_| kind == FileKind::Model);
     GenerationFile {
         generation: number,
         kind,
         digest: item.digest.to_string(),
         index: item.shard(),
-        players,
+        players: item.shard().map(|index| batch.players_of(index)).unwrap_or_default(),
         games: size.map(|[games, _]| games),
         positions: size.map(|[_, positions]| positions),
         parent: lesson.map(|lesson| lesson.parent),
@@ -41,29 +37,34 @@ pub fn file(training: &Training, number: u32, item: &ArchiveItem) -> GenerationF
     }
 }
 
-/// All files of a generation, each once. `archived` are the lines of its indexes, oldest first.
+/// All files of a generation, each once. `archived` are the lines of its indexes by batch.
 pub fn files(
     training: &Training,
     number: u32,
     catalog: &Catalog,
-    archived: Vec<GenerationFile>,
+    archived: BTreeMap<Moment, Vec<GenerationFile>>,
 ) -> GenerationFiles {
-    let Some(generation) = training.generation(number) else {
-        return GenerationFiles { files: Vec::new(), has_deleted: false };
-    };
-    let batches = training.unarchived.batches.iter().filter(|batch| batch.generation == number);
-    let mut items = Vec::from_iter(batches.flat_map(|batch| batch.items.iter().copied()));
-    items.extend(training.shard_items(number));
-    items.extend(training.model_items(number));
-    let held = items.iter().filter(|item| item.is_in(catalog));
+    let Some(generation) = training.generation(number) else { return GenerationFiles::default() };
+    let mut batches = archived;
+    let items = [training.shard_items(number), training.model_items(number)].concat();
+    let current = training.batch(Moment::NEVER, number, items);
+    let waiting = training.unarchived.batches.iter().filter(|batch| batch.generation == number);
+    for batch in waiting.map(Arc::as_ref).chain([&current]) {
+        let held = batch.items.iter().filter(|item| item.is_in(catalog));
+        batches.insert(batch.id, held.map(|item| file(training, batch, item)).collect());
+    }
 
     let mut by_path = BTreeMap::<String, GenerationFile>::new();
     let mut newest = BTreeMap::new();
-    for found in archived.into_iter().chain(held.map(|item| file(training, number, item))) {
-        newest.insert(found.index, found.digest.clone());
-        let known = by_path.entry(found.path()).or_insert_with(|| found.clone());
-        if known.lost {
-            *known = found;
+    for (id, lines) in batches {
+        for found in lines {
+            if generation.discarded_until.is_none_or(|discarded| id > discarded) {
+                newest.insert(found.index, found.digest.clone());
+            }
+            let known = by_path.entry(found.path()).or_insert_with(|| found.clone());
+            if known.lost {
+                *known = found;
+            }
         }
     }
     let mut files = Vec::from_iter(by_path.into_values());
@@ -74,9 +75,21 @@ pub fn files(
                 || newest.get(&file.index) != Some(&file.digest)
         });
     }
-    let kinds = BTreeSet::from_iter(files.iter().map(|file| file.kind.as_str()));
-    let had_games = generation.played.as_ref().is_some_and(|played| played.positions > 0);
-    let has_deleted = had_games && !kinds.contains(FileKind::Shard.as_str())
-        || generation.model.is_some() && !kinds.contains(FileKind::Model.as_str());
-    GenerationFiles { files, has_deleted }
+    let removed = generation.removals.iter().flat_map(|removal| removal.shards.values());
+    GenerationFiles {
+        has_deleted: has_deleted(generation, &files),
+        removed: removed.map(ToString::to_string).collect(),
+        excluded: generation.is_excluded,
+        files,
+    }
+}
+
+/// Shards leave from the first one on.
+fn has_deleted(generation: &Generation, files: &[GenerationFile]) -> bool {
+    let lacks_games = match files.iter().filter_map(|file| file.index).min() {
+        Some(first) => (0..first).any(|index| !generation.has_dropped(index)),
+        None => generation.played.as_ref().is_some_and(|played| played.positions > 0),
+    };
+    let has_model = files.iter().any(|file| file.kind == FileKind::Model);
+    lacks_games || generation.model.is_some() && !has_model
 }
