@@ -214,6 +214,60 @@ impl Story {
             "fork",
             TrainingChange::Step { version, generation: 1, step: TrainingStep::Release },
         );
+        self.archived_training();
+    }
+
+    /// All its commands need format 12.
+    fn archived_training(&mut self) {
+        let TrainingChange::Start { queue, mut spec, owner } = start() else { panic!("a start") };
+        spec.fork =
+            Some(ForkPoint { training: "zero".parse().unwrap(), generation: None, plays_on: true });
+        spec.has_state = true;
+        spec.initial_state = Some(blob(3));
+        spec.candidate = Some(blob(4));
+        spec.candidate_state = Some(blob(1));
+        spec.positions_before = 1_000;
+        spec.positions_to_begin = 10;
+        spec.archive = true;
+        self.steer("kept", TrainingChange::Start { queue, spec, owner });
+        let first =
+            self.machine.trainings()[&"kept".parse().unwrap()].generations[0].model.unwrap();
+        let played =
+            Played { positions: 9, shards: [blob(1), blob(3)].into(), ..Played::default() };
+        let lesson = Lesson {
+            parent: 0,
+            oldest: 0,
+            positions: 9,
+            manifest: blob(3),
+            begun: Moment(5),
+            skipped: 1,
+            is_cut: true,
+            lacks_state: Some(1),
+            changes: Some(blob(4)),
+        };
+        let step = |story: &mut Self, generation, step| {
+            let version = story.machine.trainings()[&"kept".parse().unwrap()].version;
+            story.steer("kept", TrainingChange::Step { version, generation, step });
+        };
+        step(self, 0, TrainingStep::Trained(first.into()));
+        step(self, 1, TrainingStep::Open(0));
+        step(self, 1, TrainingStep::Close(played.into()));
+        step(self, 1, TrainingStep::NotYet);
+        step(self, 1, TrainingStep::Submit(Stage::Train, Box::new(job()), Some(lesson)));
+        self.steer("kept", TrainingChange::Replace { generation: 1, by: None });
+        step(
+            self,
+            1,
+            TrainingStep::Replaced(vec![(0, blob(4)), (1, blob(3))], vec![[1, 4], [1, 5]]),
+        );
+        let reason = "truncated".to_owned();
+        let by = Some("anna".parse().unwrap());
+        self.steer(
+            "kept",
+            TrainingChange::DropGames { generation: 1, shards: [1].into(), reason, by },
+        );
+        let batch = self.machine.trainings()[&"kept".parse().unwrap()].unarchived.batches[0].id;
+        self.steer("kept", TrainingChange::Archived(batch));
     }
 
     /// All its commands need format 11.
