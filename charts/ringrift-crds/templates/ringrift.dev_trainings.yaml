@@ -100,10 +100,22 @@ spec:
                 maxItems: 16
                 type: array
                 x-kubernetes-list-type: atomic
+              archive:
+                description: >-
+                  Keeps every shard, model and state in the cluster's object store, where
+                  RingRift never deletes them.
+                nullable: true
+                type: boolean
               candidate:
                 description: >-
                   The digest of an outside model. It is tested once, in place of the next model
                   that would be trained.
+                maxLength: 71
+                nullable: true
+                pattern: ^blake3:[0-9a-f]{64}$
+                type: string
+              candidateState:
+                description: The digest of the trainer's state that belongs to `candidate`.
                 maxLength: 71
                 nullable: true
                 pattern: ^blake3:[0-9a-f]{64}$
@@ -143,8 +155,8 @@ spec:
                     type: integer
                   command:
                     description: |-
-                      The arguments of each contestant. The argument `{model}` becomes the file of its model; by default
-                      that is the only one.
+                      The arguments of each contestant. The argument `{model}` becomes the path of its model, and `{model}/FILE` that
+                      of a file in it. By default `{model}` is the only one.
                     items:
                       maxLength: 4096
                       pattern: ^[^\x00]*$
@@ -855,6 +867,12 @@ spec:
                         minimum: 0
                         nullable: true
                         type: integer
+                      playOn:
+                        description: >-
+                          That model plays until the new network of `command` or `model` has passed the
+                          gate.
+                        nullable: true
+                        type: boolean
                       training:
                         description: |-
                           The name of a Training object in this namespace, or its `status.runId`. With a name, this one waits until that has
@@ -874,6 +892,12 @@ spec:
                     maxItems: 10000
                     type: array
                     x-kubernetes-list-type: atomic
+                  gamesList:
+                    description: "Instead of `games`: the digest of a blob that has a line with each of those digests, up to 50,000."
+                    maxLength: 71
+                    nullable: true
+                    pattern: ^blake3:[0-9a-f]{64}$
+                    type: string
                   maxAttempts:
                     description: Attempts of that program; 3 by default.
                     format: int32
@@ -900,6 +924,21 @@ spec:
                     minimum: 1
                     nullable: true
                     type: integer
+                  positionsBefore:
+                    description: >-
+                      The positions that were played elsewhere, without those of `games`. They count
+                      for the size of the replay buffer.
+                    format: int64
+                    maximum: 1099511627776
+                    minimum: 0
+                    nullable: true
+                    type: integer
+                  state:
+                    description: The digest of the trainer's state that belongs to `model`.
+                    maxLength: 71
+                    nullable: true
+                    pattern: ^blake3:[0-9a-f]{64}$
+                    type: string
                   taskTimeoutSeconds:
                     description: Seconds that one attempt may take. The default is 31 days, the maximum.
                     format: int32
@@ -968,6 +1007,13 @@ spec:
                     - Continue
                     nullable: true
                     type: string
+                  positionsMin:
+                    description: The positions that must have been played or imported before the first training.
+                    format: int64
+                    maximum: 1099511627776
+                    minimum: 0
+                    nullable: true
+                    type: integer
                   restartAfter:
                     description: |-
                       After this many candidates have failed in a row, the trainer continues from the champion; 3 by

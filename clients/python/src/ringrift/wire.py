@@ -704,6 +704,7 @@ class _Fork(TypedDict):
 
 class Fork(_Fork, total=False):
     generation: Optional[int]
+    play_on: bool
 
 
 class _Program(TypedDict):
@@ -724,9 +725,12 @@ class Program(_Program, total=False):
 class InitialModel(TypedDict, total=False):
     fork: Optional[Fork]
     games: List[str]
+    games_list: Optional[str]
     model: Optional[str]
     positions: Optional[int]
+    positions_before: Optional[int]
     program: Optional[Program]
+    state: Optional[str]
 
 
 class League(TypedDict, total=False):
@@ -742,6 +746,7 @@ OnDivergence = Literal["pause", "rollback", "continue"]
 
 class Learning(TypedDict, total=False):
     on_divergence: Optional[OnDivergence]
+    positions_min: Optional[int]
     restart_after: int
     reuse_milli: int
 
@@ -808,7 +813,9 @@ class _TrainingSpec(TypedDict):
 
 
 class TrainingSpec(_TrainingSpec, total=False):
+    archive: bool
     candidate: Optional[str]
+    candidate_state: Optional[str]
     cwd: Optional[str]
     gate: Optional[Gate]
     generations: int
