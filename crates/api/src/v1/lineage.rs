@@ -22,8 +22,12 @@ pub(super) async fn restore(
     id: BlobId,
     queue: Option<&QueueName>,
 ) -> Result<(), Failure> {
-    let Some((training, number)) = app.requests.view_own(|machine| find(machine, id, queue))?
-    else {
+    if app.requests.view_own(|machine| find(machine, id, queue))?.is_none() {
+        return Ok(());
+    }
+    // A replica that lags would restore the manifest that it is fetching, and wait for that fetch's lock.
+    let forgotten = app.requests.view(|machine| find(machine, id, queue)).await?;
+    let Some((training, number)) = forgotten else {
         return Ok(());
     };
     let data = &app.port.data;
