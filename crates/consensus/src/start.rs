@@ -99,7 +99,7 @@ impl Consensus {
         Ground { settings, disk, transport }: Ground,
     ) -> Result<Self, ConsensusError> {
         let Storage { raft_id, protocol, log, snapshots, shared } = disk;
-        let flushes = Flushes::new(clock);
+        let flushes = Flushes::new();
         let log = LogStore::new(log, flushes.clone());
         let needs_port = config.needs_raft_port(&shared);
         let (listener, listen) = port::open(&transport, config.listen, needs_port).await?;

@@ -2,15 +2,16 @@
 //!
 //! A leader can commit with its followers' disks alone, so its own hanging disk would not be noticed. Its
 //! unwritten entries would pile up in memory, and a restart would lose them. The age of the oldest
-//! unfinished write shows the problem.
+//! unfinished write shows the problem. The time for which the whole process stood still does not count.
 
 use std::collections::VecDeque;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 
-use ringrift_system::clock::Clock;
+use openraft::Instant as _;
 
+use crate::runtime::instant::Instant;
 use crate::{Consensus, Inner, propose};
 
 /// Age of a write from which the disk counts as hanging. A flush takes milliseconds, and tenths of a second
@@ -50,13 +51,13 @@ impl Unflushed {
 /// Keeps the times of one log's writes.
 #[derive(Debug, Clone)]
 pub(super) struct Flushes {
-    clock: Clock,
+    start: Instant,
     unflushed: Arc<Mutex<Unflushed>>,
 }
 
 impl Flushes {
-    pub(super) fn new(clock: Clock) -> Self {
-        Self { clock, unflushed: Arc::default() }
+    pub(super) fn new() -> Self {
+        Self { start: Instant::now(), unflushed: Arc::default() }
     }
 
     // No code panics while it holds this lock.
@@ -66,14 +67,14 @@ impl Flushes {
 
     /// Records the start of a write. Call the returned function when it ends.
     pub(super) fn begin(&self) -> impl FnOnce() + Send + 'static {
-        let number = self.lock().begin(self.clock.monotonic());
+        let number = self.lock().begin(self.start.elapsed());
         let flushes = self.clone();
         move || flushes.lock().end(number)
     }
 
     /// The age of the oldest write that is not durable yet; zero if there is none.
     fn oldest(&self) -> Duration {
-        self.lock().oldest(self.clock.monotonic())
+        self.lock().oldest(self.start.elapsed())
     }
 
     /// The time for which the disk has not responded, if that is too long.

@@ -14,7 +14,7 @@ use ringrift_wire::run::{
     SubmitOutcome, Verdict, default_queue,
 };
 use ringrift_wire::status::{PeerState, RaftStatus};
-use ringrift_wire::work::Resources;
+use ringrift_wire::work::{Added, Resources};
 use rustix::process::{Pid, Signal, kill_process};
 
 const RUN: &str = "failover";
@@ -249,7 +249,22 @@ fn signal_all(cluster: &Cluster, signal: Signal) {
     }
 }
 
-/// As when a virtual machine is moved: everybody was silent, so nobody was.
+fn errors(cluster: &Cluster) -> String {
+    let logs = cluster.agents.iter().map(|agent| std::fs::read_to_string(&agent.log).unwrap());
+    let logs = String::from_iter(logs);
+    Vec::from_iter(logs.lines().filter(|line| line.contains("ERROR"))).join("\n")
+}
+
+/// Several requests at once keep the leader's disk busy.
+async fn write_without_pause(client: Client) {
+    let item = serde_json::json!({ "work_type": "unclaimed" });
+    let write = async |_writer| loop {
+        client.post::<_, Added>("/work/add", &item).await.unwrap();
+    };
+    futures::future::join_all((0..8).map(write)).await;
+}
+
+/// As when a virtual machine is moved: everybody was silent, so nobody was. Nor did a disk hang that was writing then.
 #[tokio::test]
 async fn a_standstill_of_all_agents_at_once_costs_no_election() {
     let dir = tempfile::tempdir().unwrap();
@@ -257,13 +272,16 @@ async fn a_standstill_of_all_agents_at_once_costs_no_election() {
     let mut cluster = Cluster::start_with(binaries(), dir.path(), 3, 1, &flags).unwrap();
     cluster.wait_until_agreed(3, AGREE_LIMIT).await.unwrap();
     let client = cluster.client().unwrap();
+    let writer = tokio::spawn(write_without_pause(cluster.client().unwrap()));
     for round in 0..5 {
         let before = rule(&client).await;
         signal_all(&cluster, Signal::STOP);
         tokio::time::sleep(STANDSTILL).await;
         signal_all(&cluster, Signal::CONT);
         tokio::time::sleep(AFTERMATH).await;
-        assert_eq!(rule(&client).await, before, "round {round}");
+        assert_eq!(rule(&client).await, before, "round {round}: {}", errors(&cluster));
     }
+    assert!(!writer.is_finished(), "a write has failed");
+    writer.abort();
     assert_eq!(cluster.stop().await, Vec::<String>::new());
 }

@@ -8,7 +8,6 @@ use openraft::vote::RaftLeaderId as _;
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 use ringrift_core::mode::Protocol;
-use ringrift_system::clock::Clock;
 
 use super::*;
 use crate::type_config::LeaderId;
@@ -88,7 +87,7 @@ impl Expected {
 }
 
 fn store(raft: &Path) -> LogStore {
-    LogStore::new(files::open(raft).unwrap(), Flushes::new(Clock::start()))
+    LogStore::new(files::open(raft).unwrap(), Flushes::new())
 }
 
 #[test]

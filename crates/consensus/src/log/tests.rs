@@ -1,7 +1,6 @@
 use std::sync::Mutex;
 
 use openraft::vote::RaftLeaderId as _;
-use ringrift_system::clock::Clock;
 
 use super::*;
 use crate::type_config::LeaderId;
@@ -59,7 +58,7 @@ impl Log for Large {
 async fn a_backlog_is_applied_in_pieces_and_as_a_whole() {
     let reads = Arc::<Mutex<Vec<usize>>>::default();
     let log = Large { entries: 9, reads: Arc::clone(&reads) };
-    let mut store = LogStore::new(Box::new(log), Flushes::new(Clock::start()));
+    let mut store = LogStore::new(Box::new(log), Flushes::new());
     for (range, expected) in [(2..7, 2..7), (0..100, 0..9), (5..5, 5..5), (9..12, 9..9)] {
         let entries: Vec<Entry> = store.entries_stream(range).await.try_collect().await.unwrap();
         let indexes: Vec<u64> = entries.iter().map(|entry| entry.log_id.index).collect();

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
 use ringrift_core::command::{Command, FORMAT};
+use ringrift_system::clock::Clock;
 use tempfile::TempDir;
 
 use super::*;
