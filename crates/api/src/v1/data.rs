@@ -241,17 +241,30 @@ fn page(
     }
 }
 
+#[derive(serde::Deserialize, utoipa::IntoParams)]
+#[into_params(parameter_in = Query)]
+pub(crate) struct BlobQuery {
+    /// For agents: with `false`, an old manifest of a Training is not stored again.
+    restore: Option<bool>,
+}
+
 /// The record of one blob.
 #[utoipa::path(
     get, path = "/data/{digest}", operation_id = "data_get", tag = "data",
-    params(("digest" = String, Path, description = "The blob.")),
+    params(("digest" = String, Path, description = "The blob."), BlobQuery),
     responses((status = 200, body = BlobStatus), (status = "default", body = Problem))
 )]
 pub(crate) async fn show(
     State(app): State<AppState>,
     Path(text): Path<String>,
+    UrlQuery(BlobQuery { restore }): UrlQuery<BlobQuery>,
 ) -> Answer<BlobStatus> {
-    visible(&app, digest(&text)?, blob_scope(&app.requests)).await
+    let id = digest(&text)?;
+    let scope = blob_scope(&app.requests);
+    if restore.unwrap_or(true) {
+        lineage::restore(&app, [id], scope.as_ref()).await?;
+    }
+    visible(&app, id, scope).await
 }
 
 /// Gives a blob a name, or takes it away.
@@ -268,7 +281,7 @@ pub(crate) async fn name(
 ) -> Answer<BlobStatus> {
     let blob = digest(&text)?;
     let name = name.as_deref().map(checked_name).transpose()?;
-    Box::pin(lineage::restore(&app, blob, own_queue().as_ref())).await?;
+    lineage::restore(&app, [blob], own_queue().as_ref()).await?;
     let change = match own_queue() {
         Some(queue) => DataChange::NameInQueue { queue, blob, name },
         None => DataChange::Name { blob, name },
@@ -308,9 +321,18 @@ pub(crate) async fn content(
             .await
             .map_err(passed_on)?;
     }
-    let content = match offset.or(length) {
-        None => app.port.data.content(id).await?,
-        Some(_) => app.port.data.part(id, offset.unwrap_or(0), length.unwrap_or(u64::MAX)).await?,
+    let open = async || match offset.or(length) {
+        None => app.port.data.content(id).await,
+        Some(_) => app.port.data.part(id, offset.unwrap_or(0), length.unwrap_or(u64::MAX)).await,
+    };
+    let content = match open().await {
+        Err(DataError::Unknown(_)) => {
+            // The leader restores an old manifest when it is asked for its record.
+            let path = format!("/data/{id}");
+            app.port.own_client.get::<BlobStatus>(&path).await.map_err(passed_on)?;
+            open().await?
+        }
+        content => content?,
     };
     Ok(octets(Body::from_stream(content)))
 }

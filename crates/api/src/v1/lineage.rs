@@ -1,5 +1,6 @@
 //! Old manifests of Trainings. Only their changes are kept, so one is put together again when somebody asks for its digest.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use futures::{StreamExt as _, TryStreamExt as _};
@@ -9,6 +10,7 @@ use ringrift_core::id::QueueName;
 use ringrift_core::machine::Machine;
 use ringrift_core::training::{Training, WindowLines};
 use ringrift_node::requests::failure::Failure;
+use ringrift_wire::run::RunSpec;
 
 use super::isolation;
 use crate::AppState;
@@ -16,41 +18,66 @@ use crate::AppState;
 /// Small blobs that are fetched at once.
 const READS_AT_ONCE_MAX: usize = 8;
 
-/// Stores a blob again if it is a forgotten manifest that the queue may see. Like an upload, it then stays for ten minutes.
-pub(super) async fn restore(
-    app: &AppState,
-    id: BlobId,
-    queue: Option<&QueueName>,
-) -> Result<(), Failure> {
-    if app.requests.view_own(|machine| find(machine, id, queue))?.is_none() {
+/// A manifest that the catalog has forgotten.
+struct Forgotten {
+    training: Arc<Training>,
+    generation: u32,
+}
+
+/// [`restore`] for the blobs that a spec names.
+pub(super) async fn restore_inputs(app: &AppState, spec: &RunSpec) -> Result<(), Failure> {
+    if app.requests.view_own(|machine| machine.trainings().is_empty())? {
         return Ok(());
     }
-    // A replica that lags would restore the manifest that it is fetching, and wait for that fetch's lock.
-    let forgotten = app.requests.view(|machine| find(machine, id, queue)).await?;
-    let Some((training, number)) = forgotten else {
-        return Ok(());
-    };
+    let text = serde_json::to_string(spec).map_err(|error| Failure::internal(error.to_string()))?;
+    restore(app, BlobId::all_in(&text), isolation::own_queue().as_ref()).await
+}
+
+/// Stores those of the blobs again that are forgotten manifests which the queue may see. Like uploads, they then stay for ten
+/// minutes.
+pub(super) async fn restore(
+    app: &AppState,
+    blobs: impl IntoIterator<Item = BlobId>,
+    queue: Option<&QueueName>,
+) -> Result<(), Failure> {
+    for (id, forgotten) in app.requests.view_own(|machine| find(machine, blobs, queue))? {
+        Box::pin(store_again(app, id, forgotten)).await?;
+    }
+    Ok(())
+}
+
+fn find(
+    machine: &Machine,
+    blobs: impl IntoIterator<Item = BlobId>,
+    queue: Option<&QueueName>,
+) -> BTreeMap<BlobId, Forgotten> {
+    let mut unknown = BTreeSet::from_iter(blobs);
+    unknown.retain(|id| !machine.catalog().blobs().contains_key(id));
+    let mut found = BTreeMap::new();
+    if unknown.is_empty() {
+        return found;
+    }
+    for training in machine.trainings().values() {
+        if queue.is_some_and(|queue| !machine.has_run_in(queue, &training.id)) {
+            continue;
+        }
+        for (generation, id) in training.manifests().filter(|(_, id)| unknown.contains(id)) {
+            found.insert(id, Forgotten { training: Arc::clone(training), generation });
+        }
+    }
+    found
+}
+
+async fn store_again(app: &AppState, id: BlobId, forgotten: Forgotten) -> Result<(), Failure> {
+    let Forgotten { training, generation } = forgotten;
     let data = &app.port.data;
-    let texts = futures::stream::iter(training.lineage(number)).map(|(_, blob)| data.text(blob));
+    let texts =
+        futures::stream::iter(training.lineage(generation)).map(|(_, blob)| data.text(blob));
     let texts: Vec<String> = texts.buffered(READS_AT_ONCE_MAX).boxed().try_collect().await?;
     let manifest = app.requests.compute(move || joined(&texts)).await?;
     let manifest = manifest.ok_or(DataError::Unknown(id))?;
     data.store(manifest.as_bytes(), Source::Upload(Some(&id.to_string()))).await?;
     isolation::grant(&app.requests, training.spec.pools().next(), vec![id]).await
-}
-
-fn find(machine: &Machine, id: BlobId, queue: Option<&QueueName>) -> Option<(Arc<Training>, u32)> {
-    if machine.catalog().blobs().contains_key(&id) {
-        return None;
-    }
-    let is_visible = |training: &&Arc<Training>| {
-        queue.is_none_or(|queue| machine.has_run_in(queue, &training.id))
-    };
-    machine.trainings().values().filter(is_visible).find_map(|training| {
-        let (number, _) = training.manifests().find(|(_, manifest)| *manifest == id)?;
-        let has_changes = training.generation(number)?.lesson?.changes.is_some();
-        has_changes.then(|| (Arc::clone(training), number))
-    })
 }
 
 /// From a whole manifest and the changes after it.

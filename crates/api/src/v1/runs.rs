@@ -22,7 +22,7 @@ use ringrift_wire::run::{
     RunList, RunQuery, RunSpec as WireSpec, RunStatus, RunsQuery, Submit, SubmitOutcome, Submitted,
 };
 
-use super::{books, isolation, tables, training_specs};
+use super::{books, isolation, lineage, tables, training_specs};
 use crate::AppState;
 use crate::middleware::body::{JsonBody, UrlQuery};
 use crate::middleware::reply::Answer;
@@ -80,6 +80,7 @@ async fn register(
     replacement: Option<SessionSlot>,
 ) -> Answer<Submitted> {
     let requests = Arc::clone(&app.requests);
+    lineage::restore_inputs(&app, &submit.spec).await?;
     isolation::admit_run(&requests, &submit).await?;
     if let WireSpec::Training(spec) = &mut submit.spec
         && spec.initial.games_list.is_some()

@@ -55,7 +55,6 @@ pub(super) async fn visible(
     id: BlobId,
     queue: Option<QueueName>,
 ) -> Answer<BlobStatus> {
-    Box::pin(lineage::restore(app, id, queue.as_ref())).await?;
     let catalog = app.requests.view(|machine| Arc::clone(machine.catalog())).await?;
     let mut status = blob_status(&catalog, id, queue.as_ref()).ok_or(DataError::Unknown(id))?;
     let all = catalog.with_parts([id]);
@@ -124,7 +123,10 @@ pub(crate) async fn check(
     State(app): State<AppState>,
     Path((queue, digest)): Path<(String, String)>,
 ) -> Answer<BlobStatus> {
-    visible(&app, convert::id("digest", &digest)?, Some(convert::id("queue", &queue)?)).await
+    let queue: QueueName = convert::id("queue", &queue)?;
+    let blob: BlobId = convert::id("digest", &digest)?;
+    lineage::restore(&app, [blob], Some(&queue)).await?;
+    visible(&app, blob, Some(queue)).await
 }
 
 /// For agents: a token of a queue has uploaded a blob. Without a name, the blob keeps the one that it has.

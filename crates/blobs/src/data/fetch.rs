@@ -118,16 +118,9 @@ impl Data {
         Ok(self.holders_among(&names))
     }
 
-    /// False on a client agent, which has no catalog.
-    fn is_unknown_to_replica(&self, id: BlobId) -> bool {
-        self.connections().consensus.as_ref().is_some_and(|replica| {
-            replica.read(|machine| !machine.catalog().blobs().contains_key(&id))
-        })
-    }
-
-    /// The leader's record of a blob.
+    /// The leader's record of a blob. It must not restore an old manifest: the caller may hold the lock that storing it needs.
     pub(super) async fn record_of(&self, id: BlobId) -> Result<BlobStatus, DataError> {
-        match self.connections().own_client.get(&format!("/data/{id}")).await {
+        match self.connections().own_client.get(&format!("/data/{id}?restore=false")).await {
             Err(error) if error.problem().is_some_and(|it| it.code == Code::NotFound) => {
                 Err(DataError::Unknown(id))
             }
@@ -234,10 +227,6 @@ impl Data {
 
     /// Returns whether the catalog should learn of a new copy.
     async fn copy_to_disk(&self, id: BlobId, cache: PageCache) -> Result<bool, DataError> {
-        if self.0.store.bytes(id).is_none() && self.is_unknown_to_replica(id) {
-            // Asking for an old manifest stores it again on this node, which takes the blob's lock.
-            let _asked_again_below = Box::pin(self.record_of(id)).await;
-        }
         let _alone = self.0.locks.take(id).await;
         match self.has_whole(id, cache).await {
             Ok(true) => Ok(false),

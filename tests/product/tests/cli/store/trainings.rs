@@ -183,3 +183,52 @@ async fn a_tenant_trains_in_its_queue_with_its_own_data() {
     let beyond = tenant(&format!("training export fork {}/far --from g50", dir.display())).await;
     assert!(refusal(&beyond).contains("has only reached"));
 }
+
+/// A backup file leaves out the manifests that follow from changes, which a cluster otherwise forgets after ten minutes.
+#[tokio::test]
+async fn a_forgotten_manifest_is_read_through_any_agent_and_by_a_task() {
+    let temporary = tempfile::tempdir().unwrap();
+    let dir = temporary.path();
+    let spec = json!({
+        "generations": 24, "lag": 0,
+        "initial": { "program": { "argv": ["sh", "-c", r#"echo 0 > "$RINGRIFT_OUT""#] } },
+        "generation": { "games": 2, "games_per_shard": 1 },
+        "window": { "positions_min": 400, "positions_max": 400 },
+        "play": { "argv": ["sh", "-c", r#"echo $RINGRIFT_SEED > "$RINGRIFT_OUT"; echo '{"positions": 10}'"#] },
+        "train": { "argv": ["sh", "-c", r#"echo $RINGRIFT_SEED > "$RINGRIFT_OUT""#] },
+    });
+    fs::write(dir.join("t.json"), json!({ "training_id": "t", "spec": spec }).to_string()).unwrap();
+    let old = StoreNode::start(dir, "old", "", "").await;
+    old.run(&format!("training start -f {}/t.json", dir.display())).await;
+    old.shows("training show t", "is complete").await;
+    let mut manifests = Vec::new();
+    for number in 1..=7 {
+        let model = json(&typed(&old.http, &format!("training model t g{number} --json")).await);
+        let digest = model["manifest"].as_str().unwrap().to_owned();
+        let shards = format!("training model t g{number} --shards");
+        manifests.push((digest, old.run(&shards).await, shards));
+    }
+    let file = dir.join("backup").display().to_string();
+    old.run(&format!("cluster backup {file}")).await;
+    old.vanish().await;
+
+    let restored = restore(&["--node-id", "leader", "--from", &file], &dir.join("leader")).await;
+    assert!(restored.status.success(), "{restored:?}");
+    let leader = StoreNode::start(dir, "leader", "", "").await;
+    let client =
+        StoreNode::start(dir, "client", "", &format!("--client --join {}", leader.http)).await;
+    let catalog = leader.run("data ls --all --json").await;
+    manifests.retain(|(digest, ..)| !catalog.contains(digest));
+    let read_through = async |node: &StoreNode, (_, text, shards): (String, String, String)| {
+        assert_eq!(node.run(&shards).await, text);
+    };
+    // The only other node gets the second copy of a manifest that it is fetching.
+    read_through(&client, manifests.remove(0)).await;
+    let follower = StoreNode::start(dir, "follower", "", &format!("--join {}", leader.http)).await;
+    read_through(&follower, manifests.remove(0)).await;
+    read_through(&leader, manifests.remove(0)).await;
+
+    let (digest, text, _) = manifests.remove(0);
+    let printed = follower.run(&format!("submit --wait -- cat ringrift-data:{digest}")).await;
+    assert!(printed.contains(&text), "{printed}");
+}
