@@ -72,7 +72,7 @@ pub(super) async fn run(
     if to < from {
         return Err(Failure::usage(format!("--to g{to} lies before --from g{from}")));
     }
-    let mut follower = Follower::<TrainingStatus>::new(client, path(&id, 0), view::concerns);
+    let mut follower = Follower::<TrainingStatus>::new(client, path(&id, 1), view::concerns);
     let mut status = follower.next().await?;
     let _lock = claim(&directory, &status.summary)?;
     let mut exported = Exported::default();

@@ -141,6 +141,21 @@ impl StoreNode {
         self.run(&format!("training model {id} g2")).await
     }
 
+    /// Waits until an export of the Training of [`Self::train`] names an object for each of its files. Its last
+    /// candidate is rejected, so the newest generation is not the champion's.
+    async fn exports_from_archive(&self, id: &str) {
+        let out = self.disk.with_file_name("export");
+        let look = || async {
+            let _absent_at_first = fs::remove_dir_all(&out);
+            self.run(&format!("training export {id} {}", out.display())).await;
+            let index = |number| fs::read_to_string(out.join(format!("g0000{number}/index.jsonl")));
+            let lines: String = (0..=2).map(|number| index(number).unwrap()).collect();
+            let is_whole = lines.lines().all(|line| line.contains(r#""object":{"#));
+            is_whole.then_some(Some(())).ok_or(lines)
+        };
+        wait_for("the archive has all files", LIMIT, look).await.unwrap();
+    }
+
     /// Its log goes too, so that the next start is not taken for ready at once.
     async fn kill(self) {
         let log = self.program.log.clone();
@@ -201,6 +216,7 @@ async fn s3_is_tried_until_it_replies_and_a_training_goes_on_after_all_disks_are
     let old = StoreNode::start(dir.path(), "old", &s3, "").await;
     let samples = old.put_samples().await;
     old.train("heap").await;
+    old.run("training update heap archive=true").await;
     old.shows("status", "Connection refused").await;
     old.shows("doctor --no-tasks", "the leader cannot update it").await;
     let _server = s3_server(dir.path(), port).await;
@@ -217,6 +233,7 @@ async fn s3_is_tried_until_it_replies_and_a_training_goes_on_after_all_disks_are
     let restored = new.last_model("heap").await;
     new.train("calm").await;
     assert_eq!(restored, new.last_model("calm").await);
+    new.exports_from_archive("heap").await;
     new.run("cluster backup --store").await;
 }
 
