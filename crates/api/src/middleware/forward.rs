@@ -46,6 +46,8 @@ const ASKED_HEADER: &str = "x-ringrift-asked";
 const HOPS_MAX: u16 = 2;
 /// How long a request waits for a leader: longer than an election, shorter than a caller's patience.
 const LEADER_TIMEOUT: Duration = Duration::from_secs(2);
+/// A terabyte over a slow line.
+const DOWNLOAD_TIMEOUT: Duration = Duration::from_secs(24 * 3_600);
 /// Pause between two looks for a leader, when nothing says that it changed.
 const LOOK_PAUSE: Duration = Duration::from_millis(25);
 /// The pause grows to so many times its length, since thousands of requests may be looking.
@@ -112,6 +114,30 @@ pub(crate) async fn to_replica(
         return next.run(request).await;
     }
     to_leader(State(app), request, next).await
+}
+
+/// Passes a GET on whose reply may be too large for memory. It is not repeated. `None` if this agent leads.
+pub(crate) async fn download_from_leader(
+    app: &AppState,
+    parts: &Parts,
+) -> Result<Option<Response>, Failure> {
+    let mut leadership = app.requests.consensus.as_ref().map(Consensus::leadership);
+    let address = match whereabouts(app, leadership.as_mut(), 0) {
+        Whereabouts::Here => return Ok(None),
+        Whereabouts::There(address) if hops(&parts.headers) < HOPS_MAX => address,
+        Whereabouts::There(_) | Whereabouts::Unknown => {
+            return Err(Failure::leaderless("no leader is known".to_owned()));
+        }
+    };
+    let path = parts.uri.path_and_query().map_or("/", |path| path.as_str());
+    let headers = onward_headers(app, parts);
+    let reply = app.port.peers.send(Method::GET, &address, path, |request| {
+        request.headers(headers).timeout(DOWNLOAD_TIMEOUT)
+    });
+    let reply = reply.await.map_err(|lost| unanswered(&address, &lost.to_string()))?;
+    let status = reply.status();
+    let headers = among(reply.headers(), REPLY_HEADERS);
+    Ok(Some((status, headers, Body::from_stream(reply.bytes_stream())).into_response()))
 }
 
 async fn lead_to_answer(

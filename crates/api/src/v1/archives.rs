@@ -8,6 +8,7 @@ use axum::Json;
 use axum::body::Body;
 use axum::extract::{Path, State};
 use axum::http::header;
+use axum::http::request::Parts;
 use axum::response::{IntoResponse as _, Response};
 use ringrift_blobs::data::DataError;
 use ringrift_blobs::leader::TrainingArchive;
@@ -23,12 +24,12 @@ use tokio_util::io::StreamReader;
 use super::trainings;
 use crate::AppState;
 use crate::middleware::body::UrlQuery;
+use crate::middleware::forward;
 use crate::middleware::reply::Answer;
 
 fn archive_of(app: &AppState, training: &Training) -> Result<TrainingArchive, Failure> {
     let bucket = app.port.archiver.settings().bucket.as_ref().ok_or_else(|| {
-        let text = format!("{} has no --store; ask an agent that has it", app.requests.node_id);
-        Failure::problem(Code::NotFound, text)
+        DataError::Unavailable(format!("the leader {} has no --store", app.requests.node_id))
     })?;
     let cluster = app.requests.view_own(|machine| machine.cluster_id().to_owned())?;
     Ok(bucket.archive(&cluster, training.id.as_str(), training.started))
@@ -83,7 +84,7 @@ async fn read_index(archive: &TrainingArchive, path: &str) -> io::Result<Vec<Gen
     text.lines().map(|line| Ok(serde_json::from_str(line)?)).collect()
 }
 
-/// An object of a Training's archive. The agent must vote or be a learner, and have the cluster's store.
+/// An object of a Training's archive.
 #[utoipa::path(
     get, path = "/trainings/{training_id}/archive", operation_id = "training_archive", tag = "trainings",
     params(("training_id" = String, Path, description = "The Training."), ArchiveQuery),
@@ -93,7 +94,13 @@ pub(crate) async fn object(
     State(app): State<AppState>,
     Path(id): Path<String>,
     UrlQuery(ArchiveQuery { path }): UrlQuery<ArchiveQuery>,
+    request: Parts,
 ) -> Result<Response, Failure> {
+    let can_read =
+        app.requests.consensus.is_some() && app.port.archiver.settings().bucket.is_some();
+    if !can_read && let Some(reply) = forward::download_from_leader(&app, &request).await? {
+        return Ok(reply);
+    }
     let id: RunId = convert::id("training_id", &id)?;
     let training = app.requests.view_own(|machine| trainings::find(machine, &id))??;
     let content = archive_of(&app, &training)?.get(&path).await;
