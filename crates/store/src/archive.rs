@@ -54,8 +54,9 @@ impl TrainingArchive {
         self.bucket.put(&self.cluster, self.path(path), bytes, content).await
     }
 
-    /// Reads an object.
+    /// Reads an object. A store that is away fails with another error than an object that is absent.
     pub async fn get(&self, path: &str) -> io::Result<Content> {
+        self.bucket.require(&self.cluster).await?;
         self.bucket.get(&self.path(path)).await
     }
 }
