@@ -15,7 +15,7 @@ use ringrift_wire::problem::Code;
 use ringrift_wire::training::ArchiveObject;
 use tempfile::NamedTempFile;
 
-use crate::output::Failure;
+use crate::output::{self, Failure};
 
 /// The bar of a smaller transfer would only flicker.
 const BAR_BYTES_MIN: u64 = 1 << 20;
@@ -109,7 +109,8 @@ pub(crate) async fn get(client: &Client, id: BlobId, path: &Path) -> Result<(), 
     unpacked.unwrap_or_else(|error| Err(error.into())).map_err(failed)
 }
 
-/// Writes an object of a Training's archive to a new path, as a file or a directory. Returns false if the archive lacks it.
+/// Writes an object of a Training's archive to a new path, as a file or a directory. Returns false if the archive lacks it,
+/// or has other bytes.
 pub(crate) async fn get_archived(
     client: &Client,
     training: &RunId,
@@ -126,8 +127,13 @@ pub(crate) async fn get_archived(
     let route = format!("/trainings/{training}/archive?path={}", object.path);
     let checksum = object.checksum.parse().map_err(Failure::failed)?;
     let file = match download_from(client, &route, checksum, &parent, &bar).await? {
-        Err(error) if is_not_found(&error) => return Ok(false),
-        file => file?,
+        Download::Whole(file) => file,
+        Download::Refused(error) if is_not_found(&error) => return Ok(false),
+        Download::Refused(error) => return Err(error.into()),
+        Download::OtherDigest(_) => {
+            output::note(&format!("warning: {} in the archive is damaged", object.path));
+            return Ok(false);
+        }
     };
     let is_directory = Path::new(&object.path).extension().is_some_and(|it| it == "tar");
     let written = tokio::task::spawn_blocking(move || {
@@ -160,17 +166,28 @@ async fn download(
     directory: &Path,
     bar: &ProgressBar,
 ) -> Result<NamedTempFile, Failure> {
-    Ok(download_from(client, &format!("/data/{id}/content"), id, directory, bar).await??)
+    match download_from(client, &format!("/data/{id}/content"), id, directory, bar).await? {
+        Download::Whole(file) => Ok(file),
+        Download::Refused(error) => Err(error.into()),
+        Download::OtherDigest(found) => Err(Failure::failed(format!(
+            "the download has the digest {found}; no file was written. Try again"
+        ))),
+    }
 }
 
-/// The inner error is that of the request.
+enum Download {
+    Whole(NamedTempFile),
+    Refused(ClientError),
+    OtherDigest(BlobId),
+}
+
 async fn download_from(
     client: &Client,
     route: &str,
     id: BlobId,
     directory: &Path,
     bar: &ProgressBar,
-) -> Result<Result<NamedTempFile, ClientError>, Failure> {
+) -> Result<Download, Failure> {
     let failed = |error: io::Error| {
         Failure::failed(format!("cannot write in {}: {error}", directory.display()))
     };
@@ -183,16 +200,14 @@ async fn download_from(
         file.write_all(piece)
     };
     if let Err(error) = client.download(route, write).await {
-        return Ok(Err(error));
+        return Ok(Download::Refused(error));
     }
     let found = BlobId(hasher.finalize().into());
     if found != id {
-        return Err(Failure::failed(format!(
-            "the download has the digest {found}; no file was written. Try again"
-        )));
+        return Ok(Download::OtherDigest(found));
     }
     file.rewind().map_err(failed)?;
-    Ok(Ok(file))
+    Ok(Download::Whole(file))
 }
 
 /// Gives a downloaded file its name. A plain blob has no mode, so programs are known by their first bytes.
