@@ -37,5 +37,7 @@ function logIn() {
 
 document.addEventListener("htmx:error", () => tellLoss(true));
 document.addEventListener("htmx:response:error", (event) => tellLoss(event.detail.ctx.response.status >= 500));
+// A new link differs from the page of an expired one only after the #, so the browser loads nothing.
+addEventListener("hashchange", logIn);
 logIn();
 follow();
