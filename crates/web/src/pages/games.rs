@@ -6,7 +6,7 @@ use ringrift_wire::course::{MatchupPath, NodeResults};
 use ringrift_wire::run::{FailureStatus, LedgerPair, MatchupStatus, Phase, RunStatus};
 
 use super::{commands, run};
-use crate::figures::{amount, count, interval, or_dash, shortened, signed};
+use crate::figures::{amount, command_line, count, interval, or_dash, shortened, signed};
 use crate::frame::Made;
 use crate::parts::table::{Cell, Table};
 use crate::parts::{Fact, Link, Part};
@@ -37,10 +37,7 @@ impl Lineup {
     }
 
     pub(super) fn parts(&self, run: &RunStatus) -> Vec<Part> {
-        let quoted = |argv: &[String]| {
-            let line = shlex::Quoter::new().allow_nul(true).join(argv.iter().map(String::as_str));
-            shortened(&line.unwrap_or_default(), SETTING_CHARS_MAX)
-        };
+        let quoted = |argv: &[String]| shortened(&command_line(argv), SETTING_CHARS_MAX);
         let row = |Contestant { name, argv, options, limit }: &Contestant| {
             let options =
                 Vec::from_iter(options.iter().map(|(name, value)| format!("{name}={value}")));

@@ -5,7 +5,7 @@ use ringrift_wire::task::{Task, TaskStatus};
 use ringrift_wire::work::{ItemStatus, WorkItem};
 
 use super::action;
-use crate::figures::{moment, or_dash, shortened, span, took};
+use crate::figures::{command_line, moment, or_dash, shortened, span, took};
 use crate::frame::{Made, Page, Section};
 use crate::parts::{Fact, Link, Part, log};
 
@@ -63,9 +63,8 @@ pub fn page(view: &ItemView, made: Made) -> Page {
         Ok(text) => Part::Log(log::spans(text)),
         Err(reason) => Part::Text(reason.clone()),
     });
-    let command = item
-        .and_then(|it| it.config.get("argv"))
-        .map(|words| Vec::from_iter(words.strings()).join(" "));
+    let command =
+        item.and_then(|it| it.config.get("argv")).map(|words| command_line(words.strings()));
     let result =
         item.and_then(|it| it.result.as_ref()).filter(|it| !it.is_null()).map(ToString::to_string);
     for (heading, text) in [("Command", command), ("Result", result)] {
