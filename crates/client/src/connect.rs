@@ -101,7 +101,7 @@ fn fault_of_proxy(error: &(dyn Error + 'static)) -> Option<String> {
         ("proxy authorization required", None) => {
             "the proxy asks for a valid login, as in http://USER:PASSWORD@HOST:PORT".to_owned()
         }
-        (_, None) => "the proxy cannot reach that address, or refuses the tunnel; many allow only \
+        (_, None) => "the proxy cannot reach that address, or refuses the tunnel or the login; many allow only \
                       port 443"
             .to_owned(),
     })

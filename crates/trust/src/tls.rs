@@ -37,8 +37,8 @@ const GATEWAY_PROTOCOL: &[u8] = b"http/1.1";
 pub enum NoAgent {
     /// The caller accepts only agents there.
     #[error(
-        "a web server or proxy with a certificate of its own answers there. People can use one by an https:// address and \
-         an API token, never with the cluster's secret; agents need a way that passes TCP through"
+        "a web server or proxy with a certificate of its own answers there. People can use one by an address that they type with \
+         https:// and an API token, never with the cluster's secret; agents need a way that passes TCP through"
     )]
     Unexpected,
     /// The caller would accept a gateway with a valid certificate.

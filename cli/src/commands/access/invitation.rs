@@ -76,9 +76,13 @@ pub(super) async fn create(
     } else {
         output::line(&made.token);
         // Where the token goes to a file or a variable, the notes often go to a log.
-        let shown = if io::stdout().is_terminal() { made.token.as_str() } else { "TOKEN" };
+        let (shown, how) = if io::stdout().is_terminal() {
+            (made.token.as_str(), "run")
+        } else {
+            ("TOKEN", "run this with the token in place of TOKEN")
+        };
         if wanted.role != TokenRole::Work {
-            note.push_str(&format!("\nOn the other machine, run:\n\n  {}\n", line(shown)));
+            note.push_str(&format!("\nOn the other machine, {how}:\n\n  {}\n", line(shown)));
         }
     }
     output::note(&note);

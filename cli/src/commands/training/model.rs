@@ -90,10 +90,9 @@ async fn print_shards(
     generation: &GenerationStatus,
     json: bool,
 ) -> Result<ExitCode, Failure> {
-    let manifest = generation
-        .manifest
-        .as_ref()
-        .ok_or_else(|| Failure::failed("the first model was not trained here".to_owned()))?;
+    let manifest = generation.manifest.as_ref().ok_or_else(|| {
+        Failure::failed(format!("g{} was not trained here", generation.generation))
+    })?;
     let text = client.get_text(&format!("/data/{manifest}/content")).await?;
     print(json, &Vec::from_iter(text.lines()), |_| output::data(text.as_bytes()))
 }
