@@ -1,8 +1,9 @@
 //! `ringrift training export`.
 
-use std::collections::BTreeSet;
+mod directory;
+
 use std::fs;
-use std::io::{self, Write as _};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -10,11 +11,13 @@ use futures::{StreamExt as _, TryStreamExt as _};
 use ringrift_client::Client;
 use ringrift_core::id::RunId;
 use ringrift_wire::training::{
-    GenerationFile, GenerationFiles, TrainingPhase, TrainingStatus, TrainingSummary,
+    FileKind, GenerationFile, GenerationFiles, ReignCause, TrainingPhase, TrainingStatus,
+    TrainingSummary,
 };
 use serde::Serialize;
 use serde_json::json;
 
+use self::directory::GenerationDirectory;
 use super::{generation, path, view};
 use crate::output::follow::Follower;
 use crate::output::{self, Failure, print};
@@ -23,8 +26,6 @@ use crate::transfer;
 const DOWNLOADS_AT_ONCE_MAX: usize = 4;
 /// Tries of one generation. A blob may move into the archive between its listing and its download, or the leader may change.
 const TRIES_MAX: u32 = 5;
-/// The beginning of the name of a download that is under way, or that was interrupted.
-const PARTIAL: &str = ".ringrift-partial-";
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct ExportFlags {
@@ -54,14 +55,6 @@ struct Exported {
     incomplete: Vec<u32>,
 }
 
-/// A line of a generation's `index.jsonl`.
-#[derive(Serialize)]
-struct IndexLine<'a> {
-    path: String,
-    #[serde(flatten)]
-    file: &'a GenerationFile,
-}
-
 pub(super) async fn run(
     client: &Client,
     flags: ExportFlags,
@@ -83,7 +76,7 @@ pub(super) async fn run(
         if !follow && from > newest {
             return Err(Failure::failed(format!("{id} has only reached g{newest}")));
         }
-        // A follower waits for the verdict, since it visits each generation once.
+        // A follower waits for the verdict, since it comes back to a generation only if games are taken out.
         let is_last_round = !follow || *phase == TrainingPhase::Complete;
         let last = if is_last_round { Some(newest) } else { champion.map(|_| settled) };
         while last.is_some_and(|last| next <= last.min(to)) {
@@ -101,7 +94,12 @@ pub(super) async fn run(
         if is_last_round || next > to {
             break;
         }
+        let known = removals(&status);
         status = follower.next().await?;
+        if removals(&status) != known {
+            exported = Exported { downloaded: exported.downloaded, ..Exported::default() };
+            next = from;
+        }
     }
     if let (Some(first), Some(last)) = (exported.incomplete.first(), exported.incomplete.last()) {
         output::note(&format!(
@@ -118,6 +116,14 @@ pub(super) async fn run(
             exported.downloaded
         ));
     })
+}
+
+/// The number of times that games may have been taken out of the replay buffer.
+fn removals(status: &TrainingStatus) -> usize {
+    let causes = status.history.iter().map(|reign| &reign.cause);
+    let returns =
+        causes.filter(|cause| matches!(cause, ReignCause::Rollback | ReignCause::Retrain));
+    status.removals.len() + returns.count()
 }
 
 fn unwritten(path: &Path) -> impl Fn(io::Error) -> Failure {
@@ -180,74 +186,26 @@ async fn export(
     exported: &mut Exported,
 ) -> Result<(), Failure> {
     let listed = files(client, id, number).await?;
-    let directory = root.join(GenerationFile::directory(number));
-    remove_partial_files(&directory).map_err(unwritten(&directory))?;
-    move_dropped_shards(&directory, &listed).map_err(unwritten(&directory))?;
-    let is_there = |file: &GenerationFile| root.join(file.path()).exists();
-    let missing = listed.files.iter().filter(|file| !file.lost && !is_there(file));
+    let directory = GenerationDirectory::new(root, number);
+    let failed = unwritten(&directory.path);
+    directory.remove_partial_files().map_err(&failed)?;
+    directory.move_dropped_shards(&listed).map_err(&failed)?;
+    let missing = listed.files.iter().filter(|file| !file.lost && !directory.has(file));
     let downloads = futures::stream::iter(missing)
         .map(async |file| download(client, id, file, &root.join(file.path())).await);
     let mut downloads = downloads.buffer_unordered(DOWNLOADS_AT_ONCE_MAX);
     while let Some(was_found) = downloads.try_next().await? {
         exported.downloaded += usize::from(was_found);
     }
-    let (files, absent): (Vec<_>, Vec<_>) = listed.files.iter().cloned().partition(is_there);
-    let is_whole = !listed.has_deleted && absent.iter().all(|file| file.dropped);
-    // An earlier export may have listed files that the cluster has deleted since.
-    if !files.is_empty() && (is_whole || !directory.join("index.jsonl").exists()) {
-        write_index(&directory, &files).map_err(unwritten(&directory))?;
-    }
+    let files = directory.update_index(&listed).map_err(&failed)?;
+    // Shards are deleted from the first one on.
+    let was_exported = |kind: &FileKind| {
+        files.iter().any(|file| file.kind == *kind && file.index.unwrap_or(0) == 0)
+    };
+    let is_whole = listed.deleted.iter().all(was_exported)
+        && listed.files.iter().all(|file| file.dropped || directory.has(file));
     exported.generations += u32::from(!files.is_empty() || !is_whole);
     exported.files += files.len();
     exported.incomplete.extend((!is_whole).then_some(number));
-    Ok(())
-}
-
-/// Moves the shards of an earlier export that were dropped, replaced or rolled back since.
-fn move_dropped_shards(directory: &Path, listed: &GenerationFiles) -> io::Result<()> {
-    let digits = |file: &GenerationFile| GenerationFile::digits(&file.digest);
-    let (dropped, good): (Vec<_>, Vec<_>) = listed.files.iter().partition(|file| file.dropped);
-    let good = BTreeSet::from_iter(good.into_iter().map(digits));
-    let removed = listed.removed.iter().map(|digest| GenerationFile::digits(digest));
-    let bad = BTreeSet::from_iter(removed.chain(dropped.into_iter().map(digits)));
-    for entry in directory.join("shards").read_dir().into_iter().flatten() {
-        let entry = entry?;
-        let name = entry.file_name().to_string_lossy().into_owned();
-        let own = name.rsplit('-').next().unwrap_or_default();
-        let target = directory.join("dropped").join(&name);
-        if (listed.excluded || bad.contains(own) && !good.contains(own)) && !target.exists() {
-            fs::create_dir_all(directory.join("dropped"))?;
-            fs::rename(entry.path(), target)?;
-        }
-    }
-    Ok(())
-}
-
-fn remove_partial_files(directory: &Path) -> io::Result<()> {
-    for inner in ["", "shards", "dropped"] {
-        for entry in directory.join(inner).read_dir().into_iter().flatten() {
-            let entry = entry?;
-            if !entry.file_name().to_string_lossy().starts_with(PARTIAL) {
-                continue;
-            }
-            if entry.file_type()?.is_dir() {
-                fs::remove_dir_all(entry.path())?;
-            } else {
-                fs::remove_file(entry.path())?;
-            }
-        }
-    }
-    Ok(())
-}
-
-fn write_index(directory: &Path, files: &[GenerationFile]) -> io::Result<()> {
-    let mut text = String::new();
-    for file in files {
-        text += &serde_json::to_string(&IndexLine { path: file.path(), file })?;
-        text.push('\n');
-    }
-    let mut index = tempfile::NamedTempFile::with_prefix_in(PARTIAL, directory)?;
-    index.write_all(text.as_bytes())?;
-    index.persist(directory.join("index.jsonl"))?;
     Ok(())
 }

@@ -126,8 +126,8 @@ pub struct FilesQuery {
 pub struct GenerationFiles {
     /// Those that the archive or the cluster has. One without an `object` is a blob.
     pub files: Vec<GenerationFile>,
-    /// Whether the generation had shards or a model that are in neither.
-    pub has_deleted: bool,
+    /// It has `shard` if the generation had shards that are in neither, and `model` if its model is.
+    pub deleted: Vec<FileKind>,
     /// The digests of the shards that were dropped or replaced, also if they are deleted.
     pub removed: Vec<String>,
     /// Whether all its games have left the replay buffer by a rollback or a person's order.

@@ -1,6 +1,7 @@
 //! Clusters that lose every disk, and come back from an object store or a backup file.
 
 mod damage;
+mod exports;
 mod faults;
 mod safety;
 mod trainings;

@@ -50,8 +50,12 @@ pub fn files(
     let current = training.batch(Moment::NEVER, number, items);
     let waiting = training.unarchived.batches.iter().filter(|batch| batch.generation == number);
     for batch in waiting.map(Arc::as_ref).chain([&current]) {
-        let held = batch.items.iter().filter(|item| item.is_in(catalog));
-        batches.insert(batch.id, held.map(|item| file(training, batch, item)).collect());
+        let lines = batch.items.iter().map(|item| GenerationFile {
+            lost: !item.is_in(catalog),
+            ..file(training, batch, item)
+        });
+        // Old models and states are released on purpose.
+        batches.insert(batch.id, lines.filter(|line| !line.lost || line.index.is_some()).collect());
     }
 
     let mut by_path = BTreeMap::<String, GenerationFile>::new();
@@ -77,7 +81,7 @@ pub fn files(
     }
     let removed = generation.removals.iter().flat_map(|removal| removal.shards.values());
     GenerationFiles {
-        has_deleted: has_deleted(generation, &files),
+        deleted: deleted(generation, &files),
         removed: removed.map(ToString::to_string).collect(),
         excluded: generation.is_excluded,
         files,
@@ -85,11 +89,18 @@ pub fn files(
 }
 
 /// Shards leave from the first one on.
-fn has_deleted(generation: &Generation, files: &[GenerationFile]) -> bool {
+fn deleted(generation: &Generation, files: &[GenerationFile]) -> Vec<FileKind> {
     let lacks_games = match files.iter().filter_map(|file| file.index).min() {
         Some(first) => (0..first).any(|index| !generation.has_dropped(index)),
         None => generation.played.as_ref().is_some_and(|played| played.positions > 0),
     };
     let has_model = files.iter().any(|file| file.kind == FileKind::Model);
-    lacks_games || generation.model.is_some() && !has_model
+    let mut kinds = Vec::new();
+    if lacks_games {
+        kinds.push(FileKind::Shard);
+    }
+    if generation.model.is_some() && !has_model {
+        kinds.push(FileKind::Model);
+    }
+    kinds
 }
