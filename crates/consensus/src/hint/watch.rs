@@ -116,7 +116,8 @@ async fn stand(raft: &Raft, caller: &Arc<Caller>, campaign: Campaign) {
     let others = ask_for_logs(raft, caller, campaign, own).await;
     tokio::time::sleep(Campaign::turn(caller.raft_id(), &own, &others)).await;
     let (now, vote, _) = look(raft, campaign.leader);
-    if !campaign.still_stands(&now) {
+    // A switch to Bully closes the leader's connections too, so it may have come about since the hint.
+    if !campaign.still_stands(&now) || caller.protocol() != Protocol::Raft {
         return;
     }
     tracing::info!(
