@@ -27,6 +27,8 @@ const RANK_MAX: u64 = 5;
 const AVOIDED: Span = Span::seconds(600);
 /// A node fetches less than this in about a second, so it makes no difference which node has it.
 pub const BYTES_THAT_MATTER: u64 = 64 << 20;
+/// Stands for all nodes that no word names.
+const OTHERS: &str = "*";
 
 /// The name of a node may be as long as a whole word.
 fn short(node: &NodeId) -> String {
@@ -41,6 +43,17 @@ pub fn on(node: &NodeId, rank: u8) -> String {
     format!("{PREFIX}on {} {rank}", short(node))
 }
 
+/// The delay of a node with this rank.
+pub(crate) const fn delay_of_rank(rank: u8) -> Span {
+    Span(STEP.0 * rank as u64)
+}
+
+/// Gives a node a delay of its own in whole seconds; `None` stands for all nodes without one.
+pub(crate) fn after(node: Option<&NodeId>, delay: Span) -> String {
+    let name = node.map_or_else(|| OTHERS.into(), short);
+    format!("{PREFIX}after {name} {}", delay.min(AVOIDED).0 / 1_000)
+}
+
 /// Lets a node wait longest.
 #[must_use]
 pub fn not_on(node: &NodeId) -> String {
@@ -51,6 +64,19 @@ pub fn not_on(node: &NodeId) -> String {
 #[must_use]
 pub fn near(blob: BlobId) -> String {
     format!("{PREFIX}near {}", blob.digits())
+}
+
+/// Lets the holders of a directory go first. Its own blob is small, and only lists its parts.
+pub(crate) fn near_directory(manifest: BlobId) -> String {
+    format!("{PREFIX}with {}", manifest.digits())
+}
+
+/// The names and delays in the words of [`after`].
+fn own_delays(needs: &BTreeSet<String>) -> impl Iterator<Item = (&str, Span)> {
+    among(needs).filter_map(|word| {
+        let (name, seconds) = word.strip_prefix("after ")?.split_once(' ')?;
+        Some((name, Span::seconds(seconds.parse::<u16>().ok()?.into())))
+    })
 }
 
 fn among(needs: &BTreeSet<String>) -> impl Iterator<Item = &str> {
@@ -76,6 +102,10 @@ pub(crate) fn delay(needs: &BTreeSet<String>, node: &NodeId, catalog: &Catalog) 
         return Span(0);
     }
     let own = short(node);
+    let own_delay = |name: &str| own_delays(needs).find(|(named, _)| *named == name);
+    if let Some((_, delay)) = own_delay(&own).or_else(|| own_delay(OTHERS)) {
+        return delay;
+    }
     let mut named = None;
     let mut unnamed = 0;
     let mut least = 0;
@@ -85,7 +115,10 @@ pub(crate) fn delay(needs: &BTreeSet<String>, node: &NodeId, catalog: &Catalog) 
             (Some("on"), Some(name), Some(rank)) if name == own => named = Some(rank.into()),
             (Some("on"), _, Some(rank)) => unnamed = unnamed.max(u64::from(rank) + 1),
             (Some("not"), Some(name), _) if name == own => return AVOIDED,
-            (Some("near"), Some(digits), _) if lacks(catalog, digits, node) => least = 1,
+            (Some("near"), Some(digits), _) if lacks(catalog, digits, BYTES_THAT_MATTER, node) => {
+                least = 1;
+            }
+            (Some("with"), Some(digits), _) if lacks(catalog, digits, 0, node) => least = 1,
             _ => {}
         }
     }
@@ -93,9 +126,9 @@ pub(crate) fn delay(needs: &BTreeSet<String>, node: &NodeId, catalog: &Catalog) 
 }
 
 /// A blob with a full list of holders may be on any node.
-fn lacks(catalog: &Catalog, digits: &str, node: &NodeId) -> bool {
+fn lacks(catalog: &Catalog, digits: &str, bytes_min: u64, node: &NodeId) -> bool {
     BlobId::of_digits(digits).and_then(|id| catalog.blobs().get(&id)).is_some_and(|blob| {
-        blob.bytes >= BYTES_THAT_MATTER
+        blob.bytes >= bytes_min
             && blob.holders.len() < limits::HOLDERS_MAX
             && !blob.holders.contains(node)
     })
@@ -107,9 +140,19 @@ pub(crate) fn avoids_for(needs: &BTreeSet<String>, waited: Span) -> Option<Span>
     (waited < AVOIDED).then(|| Span(AVOIDED.0 - waited.0))
 }
 
+/// The time for which an item that has waited so long is still kept for the nodes that have its inputs.
+pub(crate) fn prefers_for(needs: &BTreeSet<String>, waited: Span) -> Option<Span> {
+    let longest = own_delays(needs).map(|(_, delay)| delay).max()?;
+    (waited < longest).then(|| Span(longest.0 - waited.0))
+}
+
 /// The next time at which more nodes may get an item that waits `since` then.
 pub(crate) fn next_rank(needs: &BTreeSet<String>, since: Moment, now: Moment) -> Option<Moment> {
     among(needs).next()?;
+    let own_times = own_delays(needs).map(|(_, delay)| since.after(delay));
+    if let Some(next) = own_times.filter(|next| *next > now).min() {
+        return Some(next);
+    }
     let rank = now.since(since).0 / STEP.0 + 1;
     let delay = if rank <= RANK_MAX { Span(STEP.0 * rank) } else { AVOIDED };
     Some(since.after(delay)).filter(|next| *next > now)

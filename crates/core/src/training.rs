@@ -44,8 +44,8 @@ pub use ringrift_spec::training::stored::{
 };
 use ringrift_stats::Pentanomial;
 use serde::{Deserialize, Serialize};
-pub(crate) use trainers::preferences;
 pub use trainers::training_priority;
+pub(crate) use trainers::{PastStep, TrainerNode, preferences, start_time};
 pub(crate) use verdict::gate_verdict;
 
 use crate::data::BlobId;

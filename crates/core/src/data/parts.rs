@@ -64,6 +64,12 @@ impl Catalog {
         found
     }
 
+    /// The length of a blob with all its parts.
+    pub(crate) fn bytes_with_parts(&self, id: BlobId) -> u64 {
+        let all = self.with_parts([id]);
+        all.iter().filter_map(|id| self.blobs.get(id)).map(|blob| blob.bytes).sum()
+    }
+
     /// The parts of all blobs together. A part counts once for each blob that retains it.
     pub(crate) const fn part_count(&self) -> usize {
         self.retainers.total

@@ -84,6 +84,16 @@ impl Machine {
         }
     }
 
+    fn near_if_large(&self, id: BlobId) -> Option<String> {
+        let catalog = &self.facts.catalog;
+        if catalog.blobs().get(&id)?.bytes >= preference::BYTES_THAT_MATTER {
+            return Some(preference::near(id));
+        }
+        let is_large = self.facts.format >= FORMAT_12
+            && catalog.bytes_with_parts(id) >= preference::BYTES_THAT_MATTER;
+        is_large.then(|| preference::near_directory(id))
+    }
+
     /// Lets a Job prefer the holders of its large inputs, if it has no more tasks than a blob has copies. A larger one needs other
     /// nodes anyway. Each such Job is a kind of work of its own, so they may take half of the kinds.
     pub(super) fn near_holders(&self, mut spec: RunSpec) -> RunSpec {
@@ -93,16 +103,9 @@ impl Machine {
             && self.facts.format >= FORMAT_WITH_REACTIONS
             && self.index.classes < limits::CLASSES_MAX / 2
         {
-            let is_large = |id: &BlobId| {
-                self.facts
-                    .catalog
-                    .blobs()
-                    .get(id)
-                    .is_some_and(|it| it.bytes >= preference::BYTES_THAT_MATTER)
-            };
             let words = spec.data_words_by(self.placement(None, self.facts.now));
             let inputs = words.into_iter().flatten().filter_map(|word| word.blob());
-            let words = inputs.filter(is_large).take(INPUTS_PREFERRED_MAX).map(preference::near);
+            let words = inputs.filter_map(|id| self.near_if_large(id)).take(INPUTS_PREFERRED_MAX);
             if let RunSpec::Job(job) = &mut spec {
                 preference::add(&mut job.needs.capabilities, words);
             }

@@ -2,6 +2,7 @@
 
 mod forks;
 mod orders;
+mod placement;
 mod repairs;
 mod shards;
 mod steps;
@@ -10,7 +11,6 @@ mod warnings;
 
 use alloc::collections::BTreeMap;
 use alloc::format;
-use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec;
 use alloc::vec::Vec;
@@ -19,20 +19,16 @@ use super::{Machine, invalid};
 use crate::command::{Command, FORMAT_10, FORMAT_11, FORMAT_WITH_TRAINING_FIXES, Refusal, Reply};
 use crate::data::{BlobId, DataChange, DataWord};
 use crate::event::{Event, TrainingNews};
-use crate::id::{NodeId, Owner, QueueName, RunId};
+use crate::id::{Owner, QueueName, RunId};
 use crate::limit_usage::{LimitUsage, SEE_STATUS};
+use crate::limits;
 use crate::plan::training::Planner;
-use crate::queue::item::Needs;
-use crate::queue::pool;
-use crate::queue::resources::{ReportedCapacity, Reserved};
 use crate::queue::work_type::TRAINING;
 use crate::run::{Run, RunSpec};
 use crate::time::Moment;
 use crate::training::{
     ArchiveQueue, ByHand, Generation, Stage, Training, TrainingChange, TrainingSpec, TrainingState,
-    preferences, training_priority,
 };
-use crate::{limits, preference};
 
 impl Machine {
     /// All Trainings by id.
@@ -76,41 +72,15 @@ impl Machine {
             is_failing: &|run| self.is_failing(training, run, now),
             catalog: &self.facts.catalog,
             is_short_of_blobs: usages.iter().any(LimitUsage::is_near),
-            trainers: &|needs, shards| self.trainers(needs, shards),
+            placement: &|stage, generation, inputs| {
+                self.place_step(training, stage, generation, inputs)
+            },
             format: self.facts.format,
         })
     }
 
     fn has_held_items(&self, run: &Run) -> bool {
         self.index.runs.get(&run.id).is_some_and(|it| it.claimed + it.running > 0)
-    }
-
-    /// The preferences of a training with these needs and shards. A node has the games if it holds more than half of them, or lacks few bytes.
-    fn trainers(&self, needs: &Needs, shards: &[BlobId]) -> Vec<String> {
-        let mut all = 0_u64;
-        let mut held = BTreeMap::<&NodeId, u64>::new();
-        for blob in shards.iter().filter_map(|shard| self.facts.catalog.blobs().get(shard)) {
-            all = all.saturating_add(blob.bytes);
-            for node in blob.holders.iter() {
-                let sum = held.entry(node).or_default();
-                *sum = sum.saturating_add(blob.bytes);
-            }
-        }
-        let able = self.capacities().filter(|(node, stated, _)| {
-            pool::of_runner(node.as_str()) == pool::among(&needs.capabilities)
-                && !self.facts.drains.contains_key(*node)
-                && Reserved::default().place(&needs.demand, &stated.capacity).is_some()
-        });
-        let priorities = able.map(|(node, ReportedCapacity { capacity, .. }, reserved)| {
-            let needs_gpu = needs.demand.gpus_wanted_milli() > 0;
-            let gpu = if needs_gpu { capacity.gpus.values().next() } else { None };
-            let load = 100.0 * reserved.cpu_milli as f64 / f64::from(capacity.cpu_milli.max(1));
-            let has_games =
-                all - held.get(node).unwrap_or(&0) < preference::BYTES_THAT_MATTER.max(all / 2);
-            let memory_gb = f64::from(capacity.memory_mib) / 1_024.0;
-            (training_priority(gpu.map_or("", |gpu| &gpu.model), memory_gb, load, has_games), node)
-        });
-        preferences(priorities.collect())
     }
 
     /// Whether a node trains a model: for a Training, or for an item of the work type `training`. A trainer that waits does not count.

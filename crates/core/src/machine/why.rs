@@ -235,6 +235,10 @@ impl Explainer<'_> {
         reasons
             .extend(crate::preference::avoids_for(&needs.capabilities, waited).map(Reason::Avoids));
         if reasons.is_empty() {
+            let left = crate::preference::prefers_for(&needs.capabilities, waited);
+            reasons.extend(left.map(Reason::Prefers));
+        }
+        if reasons.is_empty() {
             let line =
                 self.line.get_or_init(|| Merge::for_all(self.machine).in_order(LINE_LOOKED_AT_MAX));
             // Other pools have other runners, and may be those of other tenants.

@@ -17,6 +17,7 @@ mod syllabus;
 mod window;
 
 use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
@@ -28,7 +29,6 @@ use crate::command::{FORMAT_10, FORMAT_12};
 use crate::data::{BlobId, Catalog, DataWord};
 use crate::limits;
 use crate::preference;
-use crate::queue::item::Needs;
 use crate::run::JobSpec;
 use crate::run::{Run, RunSpec};
 use crate::time::Moment;
@@ -36,6 +36,9 @@ use crate::training::{
     Generation, Initial, Model, Order, Stage, Training, TrainingChange, TrainingState,
     TrainingStep, decimal, for_training,
 };
+
+/// The blobs that a step reads, by the generation that has made them.
+pub type StepInputs = BTreeMap<u32, Vec<BlobId>>;
 
 /// All that the planner sees.
 pub struct Planner<'a> {
@@ -55,8 +58,8 @@ pub struct Planner<'a> {
     pub catalog: &'a Catalog,
     /// Whether the catalog is near one of its limits.
     pub is_short_of_blobs: bool,
-    /// The preferences of a training that has these needs and reads these shards.
-    pub trainers: &'a dyn Fn(&Needs, &[BlobId]) -> Vec<String>,
+    /// The preferences of a generation's step that reads these inputs.
+    pub placement: &'a dyn Fn(Stage, u32, &StepInputs) -> Vec<String>,
     /// The format of the cluster.
     pub format: u16,
 }

@@ -31,6 +31,8 @@ pub enum Reason {
     Unhealthy(Absence),
     /// It avoids some node for this further time.
     Avoids(Span),
+    /// It is kept for the nodes that have its inputs, for at most this further time.
+    Prefers(Span),
     /// The nodes that hold its checkpoint are absent, and it waits for them for this further time.
     AbsentHolders(Span),
     /// Its node is setting up the run's directory.
@@ -263,7 +265,7 @@ impl Reason {
     pub const fn as_str(&self) -> &'static str {
         match self {
             Self::Unhealthy(_) => "cluster_unhealthy",
-            Self::Avoids(_) | Self::AbsentHolders(_) => "delayed",
+            Self::Avoids(_) | Self::Prefers(_) | Self::AbsentHolders(_) => "delayed",
             Self::SettingUp { .. } => "setting_up",
             Self::Delayed { .. } => "delayed",
             Self::Suspended { .. } => "suspended",
@@ -299,7 +301,7 @@ impl Reason {
             | Self::Runners { .. }
             | Self::Unhealthy(_)
             | Self::Avoids(_) => Vec::new(),
-            Self::AbsentHolders(left) => vec![("left_ms", left.0)],
+            Self::Prefers(left) | Self::AbsentHolders(left) => vec![("left_ms", left.0)],
             Self::Capped(_, cap) => vec![("max_priority", u64::from(*cap))],
             Self::AfterRun { run: _, others } | Self::SettingUp { others, .. } => {
                 vec![("others", count(others))]
@@ -399,6 +401,7 @@ impl Reason {
             | Self::TooHeavy { .. }
             | Self::Unhealthy(_)
             | Self::Avoids(_)
+            | Self::Prefers(_)
             | Self::AbsentHolders(_)
             | Self::SettingUp { .. }
             | Self::NoClaimer { .. } => None,
@@ -439,6 +442,9 @@ impl fmt::Display for Reason {
             Self::SettingUp { node, work_id, others } => setting_up(f, node, *work_id, *others),
             Self::AbsentHolders(left) => absent_holders(f, *left),
             Self::Avoids(left) => write!(f, "it checks a node, so it needs another one for {left}"),
+            Self::Prefers(left) => {
+                write!(f, "it waits up to {left} for the node that has its data or its program")
+            }
             Self::AfterRun { run, others } => after_run(f, run, *others),
             Self::Dependencies { open, first } => {
                 write!(f, "other items must end first: {open} unfinished, such as {first}")

@@ -292,6 +292,19 @@ impl TrainingSpec {
         self.baselines.iter().find(|it| it.name == name)
     }
 
+    /// Whether the process of a program stays between its steps, and only on the nodes that have run one.
+    #[must_use]
+    pub fn keeps_own_process(&self, job: &JobSpec) -> bool {
+        let play = &self.play;
+        let is_that_of_players = play.task == job.task && play.needs.demand == job.needs.demand;
+        let uses_gpus = |job: &JobSpec| job.needs.demand.gpus_wanted_milli() > 0;
+        let loses_gpu_to_players = uses_gpus(job)
+            && uses_gpus(play)
+            && play.needs.labels == job.needs.labels
+            && play.needs.capabilities == job.needs.capabilities;
+        job.task.persistent && !is_that_of_players && !loses_gpu_to_players
+    }
+
     /// The pools of pods that play and that train.
     pub fn pools(&self) -> impl Iterator<Item = &str> {
         [&self.play, &self.train].into_iter().filter_map(|job| pool::among(&job.needs.capabilities))

@@ -90,3 +90,26 @@ fn the_holder_of_a_large_input_may_claim_first() {
         assert_eq!(bench.claim("other", 1).len(), usize::from(waits));
     }
 }
+
+#[test]
+fn the_size_of_a_directory_is_that_of_its_parts() {
+    let mut bench = Bench::with_nodes(&["holder", "other"]);
+    let [manifest, first, second] = [1, 2, 3].map(|byte| BlobId([byte; 32]));
+    let half = BYTES_THAT_MATTER / 2;
+    let blobs = vec![(manifest, 100), (first, half), (second, half)];
+    for change in [
+        DataChange::Hold { node: "holder".parse().unwrap(), blobs },
+        DataChange::Retain { blob: manifest, parts: vec![first, second] },
+    ] {
+        bench.apply(Command::ChangeData(change)).unwrap();
+    }
+    let RunSpec::Job(mut spec) = job() else { panic!("a Job") };
+    spec.task.argv.push(DataWord::Input(manifest).to_string());
+    spec.completions = 2;
+    let run = "r".parse().unwrap();
+    let submit = Command::SubmitRun { run, queue: Default::default(), spec: RunSpec::Job(spec) };
+    bench.apply(submit).unwrap();
+    let step = next_command(bench.machine.active_runs().next().unwrap(), 9, bench.machine.format());
+    bench.apply(step.unwrap()).unwrap();
+    assert_eq!([bench.claim("other", 1).len(), bench.claim("holder", 1).len()], [0, 1]);
+}

@@ -10,6 +10,7 @@ mod gates;
 mod hangs;
 mod league;
 mod orders;
+mod placement;
 mod programs;
 mod reactions;
 mod removals;

@@ -19,6 +19,12 @@ pub(super) struct TrainerStart {
     pub(super) lacks_state: Option<u32>,
 }
 
+impl TrainerStart {
+    pub(super) fn blobs(self) -> impl Iterator<Item = BlobId> {
+        [self.model].into_iter().chain(self.state)
+    }
+}
+
 impl Planner<'_> {
     /// Leads to the model of a generation. A lost state is waited for, and then the training begins anew without it.
     pub(super) fn train(&self, number: u32) -> Ruling {

@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 
 use super::parent::TrainerStart;
 use super::window::{WindowExtent, first_unlearnt};
-use super::{Planner, results};
+use super::{Planner, StepInputs, results};
 use crate::command::FORMAT_12;
 use crate::data::{BlobId, DataWord};
 use crate::time::Moment;
@@ -116,20 +116,29 @@ impl Planner<'_> {
             .training
             .positions_between(first.max((spec.initial == Initial::Forked).into()), number);
         let samples = new.saturating_mul(reuse / u64::from(UNCHANGED)).div_ceil(UNCHANGED.into());
+        let start = self.trainer_start(spec)?;
+        let mut inputs = self.shards_by_generation(window, number);
+        inputs.entry(start.parent).or_default().extend(start.blobs());
         Some(Syllabus {
-            preferences: (self.trainers)(
-                &spec.train.needs,
-                &Vec::from_iter(BlobId::all_in(&manifest)),
-            ),
+            preferences: (self.placement)(Stage::Train, number, &inputs),
             manifest,
             details,
             base: self.base_of_lineage(number, window),
             generation: number,
-            start: self.trainer_start(spec)?,
+            start,
             window,
             begun: self.runs.now,
             samples,
         })
+    }
+
+    fn shards_by_generation(&self, window: WindowExtent, newest: u32) -> StepInputs {
+        let games = self.training.games_until(newest);
+        let in_window = games.filter(|(number, ..)| *number >= window.oldest);
+        let shards = in_window.map(|(number, generation, _)| {
+            (number, generation.shards().map(|(_, shard)| shard).collect())
+        });
+        shards.collect()
     }
 
     /// `None` if the window has no shard in common with the last whole manifest, or if a link to that one is lost.

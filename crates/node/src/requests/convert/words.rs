@@ -95,7 +95,9 @@ pub fn pending_reason(reason: &Reason) -> work::PendingReason {
         Reason::Full { .. } => work::PendingReason::Full,
         Reason::TooHeavy { .. } => work::PendingReason::TooHeavy,
         Reason::InLine { .. } | Reason::Capped(..) => work::PendingReason::InLine,
-        Reason::Avoids(_) | Reason::AbsentHolders(_) => work::PendingReason::Delayed,
+        Reason::Avoids(_) | Reason::Prefers(_) | Reason::AbsentHolders(_) => {
+            work::PendingReason::Delayed
+        }
         Reason::Unhealthy(_) => work::PendingReason::ClusterUnhealthy,
         Reason::NoClaimer { .. } => work::PendingReason::NoClaimer,
     }

@@ -1,0 +1,76 @@
+//! The node that trains.
+
+use super::*;
+use crate::preference::{self, BYTES_THAT_MATTER};
+use crate::training::Stage;
+
+/// A world of two nodes, in which only `a` has claimed so far.
+fn after_first_model(spec: TrainingSpec) -> Loop {
+    let mut world = Loop::new(spec, 1);
+    world.bench.report("a");
+    world.bench.report("b");
+    world.until(|training| training.generation(2).is_some_and(|it| it.played.is_some()));
+    world
+}
+
+/// The seconds for which `a` and `b` must wait for the training of g2.
+fn delays(world: &mut Loop) -> [u64; 2] {
+    world.until(|training| training.has_run(Stage::Train, 2));
+    let machine = &world.bench.machine;
+    let needs = machine.run(&"t.g2.train".parse().unwrap()).unwrap().spec.needs();
+    ["a", "b"].map(|node| {
+        preference::delay(&needs.capabilities, &node.parse().unwrap(), machine.catalog()).0 / 1_000
+    })
+}
+
+#[test]
+fn the_parts_of_a_shard_count_for_the_time_of_a_move() {
+    let mut world = after_first_model(spec(Order::Lockstep(0), 2));
+    let shard = world.training().generations[1].played.as_ref().unwrap().shards[0];
+    let part = hash("part");
+    let blobs = vec![(part, 30 * BYTES_THAT_MATTER)];
+    for change in [
+        DataChange::Hold { node: "a".parse().unwrap(), blobs },
+        DataChange::Retain { blob: shard, parts: vec![part] },
+    ] {
+        world.bench.apply(Command::ChangeData(change)).unwrap();
+    }
+    assert_eq!(delays(&mut world), [0, 30]);
+
+    world.nodes = &["b"];
+    world.rest();
+    let waiting = Moment(world.bench.now);
+    assert_eq!(world.count("t.g2.train"), 0);
+    let wakes = world.bench.machine.next_due().unwrap();
+    assert!((Span::seconds(29)..=Span::seconds(30)).contains(&wakes.since(waiting)), "{wakes:?}");
+    world.bench.now = wakes.0;
+    world.rest();
+    assert_eq!(world.count("t.g2.train"), 1);
+}
+
+#[test]
+fn a_small_window_is_worth_no_wait() {
+    assert_eq!(delays(&mut after_first_model(spec(Order::Lockstep(0), 2))), [0, 0]);
+}
+
+#[test]
+fn a_trainer_with_a_process_of_its_own_waits_for_that() {
+    for (argv, expected) in [("train", [0, 7]), ("play", [0, 0])] {
+        let mut spec = spec(Order::Lockstep(0), 2);
+        for (job, program) in [(&mut spec.play, "play"), (&mut spec.train, argv)] {
+            job.task.persistent = true;
+            job.task.argv = vec![program.into()];
+        }
+        let mut world = Loop::new(spec, 1);
+        world.bench.report("a");
+        world.bench.report("b");
+        world.until(|training| training.has_run(Stage::Train, 1));
+        while world.held.is_empty() {
+            world.feed();
+        }
+        let (work_id, token) = world.held[0];
+        world.bench.apply(Command::Start { work_id, token }).unwrap();
+        world.bench.now += 7_000;
+        assert_eq!(delays(&mut world), expected, "{argv}");
+    }
+}
