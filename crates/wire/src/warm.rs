@@ -4,13 +4,16 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 /// The part that a work item has in a Training.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct TrainingPart {
     /// `init`, `play`, `train` or `match`.
     pub role: String,
     /// Present if the Training's persistent programs stay between its runs. `GET /work/programs` tells for how long.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub programs_key: Option<String>,
+    /// Whether the idle programs of its other roles may stay on its GPUs.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub shares_gpus: bool,
 }
 
 /// Query of `GET /work/programs`.

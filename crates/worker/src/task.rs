@@ -175,11 +175,7 @@ impl Runners {
             begun,
             note: self.for_successor(note),
             checkpoint: process::CheckpointLink::default(),
-            residency: note.training.clone().map(|part| process::Residency {
-                part: *part,
-                gpu_milli: 0,
-                pins: Vec::new(),
-            }),
+            residency: note.training.clone().map(|part| process::Residency::of(*part)),
         }
     }
 

@@ -211,9 +211,48 @@ async fn idle_programs_are_few_and_end_with_the_agent() {
 /// Lets a program of a Training do a task, and returns its process id.
 async fn resident(bench: &Bench, role: &str, version: u32) -> i32 {
     let mut task = bench.task("w1", &format!("# {role} {version}{SERVES}"));
-    let part = TrainingPart { role: role.to_owned(), programs_key: Some("key".to_owned()) };
-    task.residency = Some(Residency { part, gpu_milli: 0, pins: Vec::new() });
-    i32::try_from(done(&task).await.as_i64().unwrap()).unwrap()
+    task.residency = Some(Residency::of(part(role)));
+    pid_of(&task).await
+}
+
+fn part(role: &str) -> TrainingPart {
+    TrainingPart {
+        role: role.to_owned(),
+        programs_key: Some("key".to_owned()),
+        ..Default::default()
+    }
+}
+
+async fn pid_of(task: &Attempt) -> i32 {
+    i32::try_from(done(task).await.as_i64().unwrap()).unwrap()
+}
+
+/// A task on a GPU. Its program differs from those of other roles and versions.
+fn on_gpu_as(bench: &Bench, part: TrainingPart, version: u32) -> Attempt {
+    let task = bench.task("w1", &format!("# {} {version}{SERVES}", part.role));
+    Attempt { residency: Some(Residency::of(part)), ..on_gpu(task, "GPU-a") }
+}
+
+#[tokio::test]
+async fn the_roles_of_a_training_stay_on_a_gpu_that_they_share() {
+    for shares_gpus in [false, true] {
+        let bench = Bench::new();
+        let task =
+            |role, version| on_gpu_as(&bench, TrainingPart { shares_gpus, ..part(role) }, version);
+        let mut pids = Vec::new();
+        for (role, version) in [("init", 0), ("play", 0), ("train", 0), ("match", 0), ("train", 1)]
+        {
+            pids.push(pid_of(&task(role, version)).await);
+        }
+        let alive = Vec::from_iter(pids.iter().copied().map(is_there));
+        assert_eq!(alive, [false, shares_gpus, false, shares_gpus, true]);
+        assert_eq!(pid_of(&task("play", 0)).await == pids[1], shares_gpus);
+
+        let programs_key = Some("other".to_owned());
+        let stranger = TrainingPart { programs_key, shares_gpus, ..part("train") };
+        pid_of(&on_gpu_as(&bench, stranger, 2)).await;
+        assert!(!pids.into_iter().any(is_there), "another Training needs the whole GPU");
+    }
 }
 
 #[tokio::test]
@@ -249,8 +288,7 @@ async fn the_agent_sets_the_deadline_of_an_idle_program_of_a_training() {
 async fn a_role_with_another_share_of_the_gpu_replaces_the_idle_program() {
     let bench = Bench::new();
     let with_share = |gpu_milli| {
-        let part = TrainingPart { role: "play".to_owned(), programs_key: Some("key".to_owned()) };
-        let residency = Some(Residency { part, gpu_milli, pins: Vec::new() });
+        let residency = Some(Residency { gpu_milli, ..Residency::of(part("play")) });
         Attempt { residency, ..on_gpu(bench.task("w1", SERVES), "GPU-a") }
     };
     let player = done(&with_share(250)).await;

@@ -34,12 +34,9 @@ impl Training {
     /// The name under which nodes keep its programs; `None` if each run starts its own.
     #[must_use]
     pub fn programs_key(&self) -> Option<String> {
-        let play = &self.spec.play.task;
-        let train = &self.spec.train.task;
         // Code that is not uploaded may have been repaired before the Training was resumed.
-        let round = if play.workspace.upload.is_some() { 0 } else { self.resumed.0 };
-        (play.persistent || train.persistent)
-            .then(|| format!("{}.{round}.{}", self.started.0, self.id))
+        let round = if self.spec.play.task.workspace.upload.is_some() { 0 } else { self.resumed.0 };
+        self.spec.keeps_programs().then(|| format!("{}.{round}.{}", self.started.0, self.id))
     }
 }
 

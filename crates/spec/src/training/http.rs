@@ -106,6 +106,10 @@ pub struct TrainingSpec {
     /// Keeps every shard, model and state in the cluster's object store, where RingRift never deletes them.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub archive: bool,
+    /// The persistent player, trainer and game runner fit into the memory of one GPU together. They then take turns on it, and
+    /// none is ended for another.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub share_gpus: bool,
 }
 
 impl TrainingSpec {

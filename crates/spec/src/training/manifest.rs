@@ -129,6 +129,10 @@ pub struct TrainingSpec {
     /// Keeps every shard, model and state in the cluster's object store, where RingRift never deletes them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub archive: Option<bool>,
+    /// The persistent player, trainer and game runner fit into the memory of one GPU together. In the same pods, they then take
+    /// turns on it, and none is ended for another.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub share_gpus: Option<bool>,
     /// How tasks are interrupted.
     #[serde(flatten)]
     pub interruption: Interruption,

@@ -113,6 +113,9 @@ pub struct TrainingSpec {
     /// Whether all its shards, models and states go to the store for good.
     #[serde(default, skip_serializing_if = "is_default")]
     pub archive: bool,
+    /// Whether its persistent programs fit onto one GPU together, so that none is ended for another.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub shares_gpus: bool,
 }
 
 /// A generation of another Training.
@@ -292,13 +295,20 @@ impl TrainingSpec {
         self.baselines.iter().find(|it| it.name == name)
     }
 
+    /// Whether its persistent programs and its game runner stay from one run to the next.
+    #[must_use]
+    pub const fn keeps_programs(&self) -> bool {
+        self.play.task.persistent || self.train.task.persistent
+    }
+
     /// Whether the process of a program stays between its steps, and only on the nodes that have run one.
     #[must_use]
     pub fn keeps_own_process(&self, job: &JobSpec) -> bool {
         let play = &self.play;
         let is_that_of_players = play.task == job.task && play.needs.demand == job.needs.demand;
         let uses_gpus = |job: &JobSpec| job.needs.demand.gpus_wanted_milli() > 0;
-        let loses_gpu_to_players = uses_gpus(job)
+        let loses_gpu_to_players = !self.shares_gpus
+            && uses_gpus(job)
             && uses_gpus(play)
             && play.needs.labels == job.needs.labels
             && play.needs.capabilities == job.needs.capabilities;
@@ -448,6 +458,10 @@ impl TrainingSpec {
             || "needs a new network, from initial.program or initial.model".into(),
         )?;
         self.validate_states()?;
+        refuse_if(self.shares_gpus && !self.keeps_programs(), "share_gpus", || {
+            "needs play.persistent or train.persistent, since other programs end with their task"
+                .into()
+        })?;
         within("generation.games_per_shard", self.games_per_shard, 1..=u32::MAX)?;
         let most =
             limits::OUTPUTS_MAX / limits::GENERATIONS_RECENT.saturating_add(self.order.ahead());
@@ -517,6 +531,7 @@ impl TrainingSpec {
             positions_before,
             positions_to_begin,
             archive,
+            shares_gpus,
         } = self;
         let of_gate = |GateSpec { contestant: _, play: _, stop: _, mode }: &GateSpec| match mode {
             GateMode::Better => FORMAT_WITH_TRAINING,
@@ -548,6 +563,7 @@ impl TrainingSpec {
             since(FORMAT_12, *positions_to_begin > 0),
             since(FORMAT_12, self.plays_on()),
             since(FORMAT_12, *archive),
+            since(FORMAT_12, *shares_gpus),
         ])
     }
 }

@@ -14,6 +14,7 @@ use crate::gpus;
 
 /// Idle residents for each slot: the players and judges of two Trainings.
 const RESIDENTS_OF_SLOT_MAX: usize = 4;
+const FIRST_MODEL_ROLE: &str = "init";
 /// By these variables a program sees the GPUs that it has reserved.
 const GPU_VARIABLES: [&str; 2] = [gpus::NVIDIA_VARIABLE, gpus::AMD_VARIABLE];
 
@@ -26,6 +27,14 @@ pub struct Residency {
     pub gpu_milli: u32,
     /// They keep its directories in the node's caches while its program is idle.
     pub pins: Vec<Arc<dyn Any + Send + Sync>>,
+}
+
+impl Residency {
+    /// That of an attempt which holds nothing yet.
+    #[must_use]
+    pub const fn of(part: TrainingPart) -> Self {
+        Self { part, gpu_milli: 0, pins: Vec::new() }
+    }
 }
 
 /// The command of a persistent program. The program gets only tasks with the same command.
@@ -82,11 +91,27 @@ impl<L> IdleProgram<L> {
         self.resident.as_ref()?.part.programs_key.as_deref()
     }
 
+    fn role(&self) -> Option<&str> {
+        Some(&self.resident.as_ref()?.part.role)
+    }
+
+    fn sees_gpu_of(&self, attempt: &Attempt) -> bool {
+        gpus_in(&self.command.env).any(|gpu| gpus_in(&attempt.env).any(|needed| needed == gpu))
+    }
+
     /// Whether a slot needs only one of the two. A player with new code thus replaces the old one.
     fn competes_with(&self, other: &Self) -> bool {
-        let own = self.resident.as_ref().map(|resident| &resident.part);
-        let others = other.resident.as_ref().map(|resident| &resident.part);
-        own == others || self.command == other.command
+        let has_same_part =
+            self.programs_key() == other.programs_key() && self.role() == other.role();
+        has_same_part || self.command == other.command
+    }
+
+    /// Whether it may stay on the GPU on which another program of its Training starts. The spec promises room for one program of
+    /// each role, but not for that of the first model.
+    fn fits_beside(&self, starting: &TrainingPart) -> bool {
+        starting.shares_gpus
+            && self.programs_key() == starting.programs_key.as_deref()
+            && self.role().is_some_and(|role| role != starting.role && role != FIRST_MODEL_ROLE)
     }
 }
 
@@ -130,10 +155,12 @@ impl<L> IdlePrograms<L> {
         Some(self.programs.remove(at).supervisor)
     }
 
-    /// Takes the programs that see a GPU of this attempt.
+    /// Takes the programs that must leave the GPUs of this attempt.
     pub(super) fn take_on_gpus_of(&mut self, attempt: &Attempt) -> Vec<L> {
-        let needed: Vec<&str> = gpus_in(&attempt.env).collect();
-        self.take_all(|it| gpus_in(&it.command.env).any(|gpu| needed.contains(&gpu)))
+        let part = attempt.residency.as_ref().map(|residency| &residency.part);
+        self.take_all(|program| {
+            program.sees_gpu_of(attempt) && !part.is_some_and(|part| program.fits_beside(part))
+        })
     }
 
     /// Takes the oldest residents until those that compete have one of the `free` slots each.

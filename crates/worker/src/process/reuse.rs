@@ -20,7 +20,11 @@ pub(super) fn lasting(env: &BTreeMap<String, String>) -> impl Iterator<Item = (&
 }
 
 pub(crate) fn part(key: &str) -> TrainingPart {
-    TrainingPart { role: ROLE.to_owned(), programs_key: Some(key.to_owned()) }
+    TrainingPart {
+        role: ROLE.to_owned(),
+        programs_key: Some(key.to_owned()),
+        ..TrainingPart::default()
+    }
 }
 
 /// Whether an idle resident gives up its slot. Only Trainings spare each other.
@@ -36,7 +40,7 @@ impl Attempt {
             self.env.iter().filter(|(name, _)| is_of_run(name)),
         ));
         self.stdin = [open, b",\"env\":", env.json().as_bytes(), b"}\n"].concat();
-        self.residency = Some(Residency { part: part(key), gpu_milli: 0, pins: Vec::new() });
+        self.residency = Some(Residency::of(part(key)));
     }
 
     pub(super) fn is_reusing(&self) -> bool {
@@ -56,7 +60,7 @@ mod tests {
     fn a_reused_program_yields_to_all_but_its_own_jobs() {
         let own = part("ra.default");
         let other = part("rb.default");
-        let player = TrainingPart { role: "play".to_owned(), programs_key: Some("t".to_owned()) };
+        let player = TrainingPart { role: "play".to_owned(), ..part("t") };
         let claimants = [None, Some(&other), Some(&player), Some(&own)];
         assert_eq!(claimants.map(|it| yields(&own, it)), [true, true, true, false]);
         assert_eq!(claimants.map(|it| yields(&player, it)), [true, true, false, true]);

@@ -84,6 +84,7 @@ class Training:
     - `generations`: the last generation, by default 10,000.
     - `archive`: keeps every shard, model and state in the cluster's object store. By default old ones are deleted.
     - `positions_min`: nothing trains before so many positions have been played or imported.
+    - `share_gpus`: the processes of `play`, `train` and `match` fit onto one GPU together, so none is ended for another.
     - `env`: environment variables of all functions.
     - `spec`: any other fields of a Training's spec, such as `{"rating": {"pairs": 50}}`.
     """
@@ -103,6 +104,7 @@ class Training:
         generations: int | None = None,
         archive: bool = False,
         positions_min: int | None = None,
+        share_gpus: bool = False,
         seed: int = 0,
         queue: str = "default",
         env: Mapping[str, str] | None = None,
@@ -123,6 +125,7 @@ class Training:
         self.generations = generations
         self.archive = archive
         self.positions_min = positions_min
+        self.share_gpus = share_gpus
         self.seed = seed
         self.queue = queue
         self.env = dict(env or {})

@@ -46,6 +46,7 @@ def request_of(loop: Training, is_bundled: bool, upload: Path | None = None) -> 
         league=loop.league,
         learning=present(on_divergence=loop.on_divergence, positions_min=loop.positions_min) or None,
         archive=loop.archive or None,
+        share_gpus=loop.share_gpus or None,
         generation=present(games=loop.games, games_per_shard=loop.games_per_shard),
         initial={"program": program(loop, argv, loop.init.options)} if loop.init.function else {},
         play=program(loop, argv, loop.play.options),

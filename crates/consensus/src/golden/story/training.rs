@@ -52,6 +52,7 @@ fn start() -> TrainingChange {
         on_divergence: None,
         candidate: None,
         archive: false,
+        shares_gpus: false,
         positions_to_begin: 0,
         positions_before: 0,
         candidate_state: None,

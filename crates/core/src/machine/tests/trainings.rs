@@ -83,6 +83,7 @@ fn spec(order: Order, generations: u32) -> TrainingSpec {
         on_divergence: None,
         candidate: None,
         archive: false,
+        shares_gpus: false,
         positions_to_begin: 0,
         positions_before: 0,
         candidate_state: None,

@@ -21,6 +21,7 @@ pub(super) fn part(machine: &Machine, item: &Item) -> Option<Box<TrainingPart>> 
     Some(Box::new(TrainingPart {
         role: role(run).to_owned(),
         programs_key: training.programs_key(),
+        shares_gpus: training.spec.shares_gpus,
     }))
 }
 

@@ -53,6 +53,7 @@ pub fn spec(spec: &TrainingSpec) -> http::TrainingSpec {
         positions_before: _,
         positions_to_begin,
         archive,
+        shares_gpus,
     } = *spec;
     let shared = &play.task;
     let priority = play.priority;
@@ -101,6 +102,7 @@ pub fn spec(spec: &TrainingSpec) -> http::TrainingSpec {
         candidate: candidate.map(String::from),
         candidate_state: candidate_state.map(String::from),
         archive,
+        share_gpus: shares_gpus,
     }
 }
 

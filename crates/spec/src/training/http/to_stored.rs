@@ -59,6 +59,7 @@ pub fn spec(
         candidate,
         candidate_state,
         archive,
+        share_gpus,
     } = given.clone();
     let [usual, urgent] = priorities(&given);
     let job = |field, program: &_, priority| role(parsers, field, program, &given, priority);
@@ -91,6 +92,7 @@ pub fn spec(
         candidate: candidate.map(|it| digest("candidate", &it)).transpose()?,
         positions_to_begin: positions_min.unwrap_or(0),
         archive,
+        shares_gpus: share_gpus,
         positions_before: initial.positions_before.unwrap_or(0),
         initial_state: initial.state.as_ref().map(|it| digest("initial.state", it)).transpose()?,
         candidate_state: candidate_state.map(|it| digest("candidate_state", &it)).transpose()?,

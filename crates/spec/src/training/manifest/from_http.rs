@@ -42,6 +42,7 @@ impl TrainingSpec {
             candidate,
             candidate_state,
             archive,
+            share_gpus,
         } = spec;
         Self {
             exact_settings: super::settings::exact(&settings),
@@ -77,6 +78,7 @@ impl TrainingSpec {
             candidate,
             candidate_state,
             archive: archive.then_some(true),
+            share_gpus: share_gpus.then_some(true),
             interruption: Interruption::new(on_disconnect, grace_seconds),
             delete_champion: None,
             control,

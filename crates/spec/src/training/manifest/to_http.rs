@@ -47,6 +47,7 @@ impl TrainingSpec {
             candidate,
             candidate_state,
             archive,
+            share_gpus,
             interruption,
             delete_champion,
             control,
@@ -91,6 +92,7 @@ impl TrainingSpec {
             candidate,
             candidate_state,
             archive: archive.unwrap_or_default(),
+            share_gpus: share_gpus.unwrap_or_default(),
         })
     }
 }
