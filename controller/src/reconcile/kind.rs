@@ -219,7 +219,7 @@ impl Kind for Training {
         initial.games = Default::default();
         (self.spec.0.gate, self.spec.0.rating, self.spec.0.settings, self.spec.0.exact_settings) =
             Default::default();
-        for program in [&mut self.spec.0.play, &mut self.spec.0.train.program] {
+        for program in [&mut self.spec.0.play.program, &mut self.spec.0.train.program] {
             program.command = Default::default();
             program.env = Default::default();
         }
@@ -231,7 +231,7 @@ impl Kind for Training {
 
     fn take_for_pods(&mut self) -> (Vec<EnvVar>, Option<Placement>) {
         // All but the trainer share their pods.
-        let mut env = take_sourced(&mut self.spec.0.play.env);
+        let mut env = take_sourced(&mut self.spec.0.play.program.env);
         let of_gate = self.spec.0.gate.iter_mut().map(|gate| &mut gate.play.env);
         for variable in of_gate.chain([&mut self.spec.0.initial.env]).flat_map(take_sourced) {
             if !env.contains(&variable) {

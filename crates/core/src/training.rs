@@ -15,6 +15,7 @@ mod ratings;
 mod reactions;
 mod retention;
 mod revisions;
+mod streams;
 mod trainers;
 mod verdict;
 
@@ -44,6 +45,7 @@ pub use ringrift_spec::training::stored::{
 };
 use ringrift_stats::Pentanomial;
 use serde::{Deserialize, Serialize};
+pub(crate) use streams::model_names;
 pub use trainers::training_priority;
 pub(crate) use trainers::{PastStep, TrainerNode, preferences, start_time};
 pub(crate) use verdict::gate_verdict;
@@ -126,7 +128,7 @@ pub enum TrainingState {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Generation {
-    /// The champion that plays it.
+    /// The champion that plays it. Streaming players get the champion of the moment instead.
     pub player: u32,
     /// Its games, once all shards are there.
     pub played: Option<Played>,
@@ -221,6 +223,12 @@ pub struct Played {
     /// In generation 0: the number of its first shards that have left the window.
     #[serde(default, skip_serializing_if = "is_default")]
     pub departed: u32,
+    /// The models that have played each streamed shard, as its player reported. Empty once it has left the window.
+    #[serde(default, skip_serializing_if = "<[_]>::is_empty")]
+    pub players: Arc<[Vec<u32>]>,
+    /// All those models. It has some only if its shards were streamed.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub models: BTreeSet<u32>,
 }
 
 impl Played {
@@ -266,6 +274,9 @@ pub struct Lesson {
     /// The changes from the manifest before it. With them, its own manifest is kept only for a while.
     #[serde(default, skip_serializing_if = "is_default")]
     pub changes: Option<BlobId>,
+    /// The shards that its window lacks, since they were lost and cannot be played again.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub lost: u16,
 }
 
 /// A model.

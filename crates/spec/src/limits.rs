@@ -303,6 +303,8 @@ pub const GENERATIONS_MAX: u32 = 10_000;
 pub const OUTPUTS_MAX: u32 = 50_000;
 /// Shards of older generations in a window, for the same reason. A Training can begin with as many.
 pub const WINDOW_SHARDS_MAX: usize = 50_000;
+/// Models that one streamed shard names. A game seldom outlasts more than a few champions.
+pub const SHARD_MODELS_MAX: usize = 256;
 /// Pairs of one task of a Training's matches. Their scores must fit into one result.
 pub const BATCH_PAIRS_MAX: u32 = 512;
 /// Diverged models that a Training drops by itself before it pauses. More of them have a lasting cause.

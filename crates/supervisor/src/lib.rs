@@ -98,6 +98,10 @@ pub enum Order {
     GiveBatch(Vec<Task>),
     /// Run these programs, one after the other. Their reports come together, and then [`Report::BatchOver`].
     StartBatch(Vec<Program>),
+    /// Stop all processes of a program that has replied. They continue with its next task.
+    Pause,
+    /// Let them continue now.
+    Resume,
 }
 
 /// A program to run.

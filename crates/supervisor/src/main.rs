@@ -261,6 +261,11 @@ impl Supervisor {
                     legacy.given_up_at = None;
                 }
             }
+            Order::Pause | Order::Resume => {
+                if let Some(running) = &mut self.running {
+                    running.tree.set_paused(order == Order::Pause);
+                }
+            }
             Order::AskToEnd | Order::Kill => {
                 self.legacy = None;
                 self.eviction.obey_agent();
@@ -318,6 +323,7 @@ impl Supervisor {
         match &mut self.running {
             Some(running) if running.takes_tasks() => {
                 let group = running.tree.group();
+                running.tree.set_paused(false);
                 running.has_task = true;
                 running.is_experienced = true;
                 running.watch.peak = 0;

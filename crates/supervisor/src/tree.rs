@@ -18,6 +18,7 @@ pub(crate) struct ProcessTree {
     is_in_grace: bool,
     is_ending: bool,
     is_late: bool,
+    is_paused: bool,
     /// Its use of the machine that was too much.
     excess: Option<End>,
     control_group: Option<ControlGroup>,
@@ -33,6 +34,7 @@ impl ProcessTree {
             is_in_grace: false,
             is_ending: false,
             is_late: false,
+            is_paused: false,
             excess: None,
             control_group: None,
         }
@@ -81,6 +83,19 @@ impl ProcessTree {
     pub(crate) fn terminate(&mut self) {
         self.is_in_grace = true;
         self.signal_group(Signal::TERM);
+        self.set_paused(false);
+    }
+
+    /// Stops or continues all processes, also those that have left the group.
+    pub(crate) fn set_paused(&mut self, is_paused: bool) {
+        if std::mem::replace(&mut self.is_paused, is_paused) == is_paused {
+            return;
+        }
+        let signal = if is_paused { Signal::STOP } else { Signal::CONT };
+        self.signal_group(signal);
+        for process in processes::below(processes::PROCESSES_MAX) {
+            let _gone = rustix::process::kill_process(process, signal);
+        }
     }
 
     fn signal_group(&self, signal: Signal) {

@@ -219,8 +219,11 @@ pub struct GenerationStatus {
     pub generation: u32,
     /// Its state.
     pub state: GenerationState,
-    /// The model that plays its games.
+    /// The model that plays its games; of streamed ones, the newest that has played.
     pub player: u32,
+    /// All models that have played, if its games were streamed.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub players: Vec<u32>,
     /// Its games; 0 until all are there.
     pub games: u64,
     /// The positions in them.

@@ -14,6 +14,9 @@ pub struct TrainingPart {
     /// Whether the idle programs of its other roles may stay on its GPUs.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub shares_gpus: bool,
+    /// Whether its program plays on after its reply, so that it must be paused while other work has its resources.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub streams: bool,
 }
 
 /// Query of `GET /work/programs`.

@@ -53,7 +53,7 @@ use child::{Child, EarlierSupervisor};
 pub use deadline::Deadline;
 pub use ending::Ending;
 use futures::future::OptionFuture;
-pub use idle::Residency;
+pub use idle::{Residency, StreamKey, StreamTask};
 pub use interruption::Interruption;
 pub(crate) use interruption::{DISCONNECTED_MAX, EVICTION_GRACE};
 use pod_memory::MemoryWatch;
@@ -80,6 +80,8 @@ const GIVE_WAIT_MAX: Duration = Duration::from_secs(10);
 const KILL_WAIT_MAX: Duration = Duration::from_secs(5);
 /// Lines of output in an error text: enough for the usual stack trace's end.
 const ERROR_LINES: usize = 12;
+/// Names the directory in which a streaming player keeps its files between its tasks.
+const STREAM_VARIABLE: &str = "RINGRIFT_STREAM";
 
 /// An attempt that is ready to run.
 #[derive(Debug, Clone)]
@@ -140,6 +142,11 @@ impl Attempt {
         self.residency.as_ref().is_some_and(|it| it.part.programs_key.is_some())
     }
 
+    /// Whether its program plays on after its reply.
+    pub(crate) fn streams(&self) -> bool {
+        self.residency.as_ref().is_some_and(|residency| residency.part.streams)
+    }
+
     /// When its time is over.
     fn over_at(&self) -> Duration {
         self.begun.saturating_add(self.timeout)
@@ -175,6 +182,10 @@ impl Attempt {
         let mut env = BTreeMap::clone(&self.env);
         let name = ringrift_supervisor::checkpoint::VARIABLE;
         env.extend(checkpoint.map(|it| (name.to_owned(), it.path.to_string_lossy().into_owned())));
+        if let Some(directory) = checkpoint.filter(|_| self.streams()) {
+            let path = directory.stream_directory().to_string_lossy().into_owned();
+            env.insert(STREAM_VARIABLE.to_owned(), path);
+        }
         let Inherited { files, umask } = Inherited::of_this_process();
         Program {
             argv: self.argv.clone(),
@@ -250,6 +261,7 @@ pub async fn run(
     stop: impl Future<Output = Duration> + Send,
 ) -> Finished {
     let mut stop = pin!(stop);
+    attempt.supervisors.pause_streams_for(attempt);
     if attempt.reply.is_some()
         && let Some(supervisor) = attempt.supervisors.take_idle(attempt)
     {
@@ -324,10 +336,15 @@ async fn prepare(attempt: &Attempt) -> Result<Child, String> {
         .take()
         .await
         .map_err(|error| format!("cannot start a task supervisor: {error}"))?;
-    supervisor
+    let supervisor = supervisor
         .ready_for(attempt)
-        .map(|supervisor| Child::new(supervisor, attempt))
-        .map_err(|error| format!("cannot create a checkpoint directory: {error}"))
+        .map_err(|error| format!("cannot create a checkpoint directory: {error}"))?;
+    if let Some(directory) = supervisor.checkpoint.as_ref().filter(|_| attempt.streams()) {
+        directory
+            .begin_stream()
+            .map_err(|error| format!("cannot create the directory of a stream: {error}"))?;
+    }
+    Ok(Child::new(supervisor, attempt))
 }
 
 /// Makes the temporary folder, if the attempt needs one.

@@ -16,6 +16,7 @@ mod returns;
 mod rows;
 mod stand_in;
 mod stopping;
+mod streamed;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -49,7 +50,9 @@ use super::user::OtherUser;
 use super::warm::WarmRuns;
 use super::workspace::Workspaces;
 use super::{PodConfig, StandIn, WorkerConfig};
-use crate::process::{self, Attempt, Ending, Finished, Returned, Supervisors, Underway};
+use crate::process::{
+    self, Attempt, Ending, Finished, Returned, StreamKey, StreamTask, Supervisors, Underway,
+};
 
 /// Longest try to give an item back when the agent ends: several elections. Without a majority nobody takes it.
 const FAREWELL_MAX: Duration = Duration::from_secs(5);
@@ -148,6 +151,11 @@ impl Runners {
         let reusing = item.reuse_key.as_deref().map(process::reuse::part);
         let training = item.training.as_deref().filter(|it| it.programs_key.is_some());
         self.supervisors.yield_slots(free, training.or(reusing.as_ref())).await;
+    }
+
+    /// Lets a streaming player play on while the result lives; `None` for other items.
+    fn expect_stream(&self, item: &work::WorkItem) -> Option<StreamTask> {
+        Some(self.supervisors.expect_stream(StreamKey::of(item)?))
     }
 
     /// The attempt that the note is about, as far as it matters after its start.
@@ -258,6 +266,7 @@ async fn run_in_slot(
     if let Some(stand_in) = &runners.stand_in {
         return stand_in::run(&**stand_in, work_id, slot, holding, reporter).await;
     }
+    let preparing = runners.expect_stream(&item);
     gpus::await_probe(&runners.gpu_access, &item).await;
     let checkpoint =
         match checkpoints::restore(work_id, &item, &holding, TaskContext { runners, reporter })
@@ -297,6 +306,7 @@ async fn run_in_slot(
             return ItemEnd::Settled;
         }
     }
+    drop(preparing);
     run(prepared, None, slot, holding, TaskContext { runners, reporter }).await
 }
 
@@ -341,6 +351,7 @@ pub(super) async fn run(
         finished = running => finished,
         () = holding.left() => return ItemEnd::Settled,
     };
+    let _handing_in = context.runners.expect_stream(item);
     // The run may have no more tasks at once than it has now, and this node would be idle until it hears of the result.
     attempt.is_awaited |= slot.leave(context.reporter.now().saturating_sub(attempt.begun));
     if let (Some(on_gpu), Some(has_failed)) = (on_gpu, finished.ending.has_failed()) {

@@ -70,6 +70,7 @@ impl WarmRuns {
     ) {
         loop {
             tokio::time::sleep(TENDING_PERIOD).await;
+            supervisors.pause_unasked_streams();
             supervisors.free_memory(0).await;
             let keys = supervisors.renew_residents(IDLE_MAX);
             self.refresh(&keys, clock.since_boot());

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use ringrift_wire::warm::TrainingPart;
-use ringrift_worker::process::{Attempt, Ending, Residency};
+use ringrift_worker::process::{Attempt, Ending, Residency, StreamKey};
 use serde_json::Value;
 
 use super::{Bench, Duration, is_there, to_the_end, wait_until};
@@ -295,4 +295,58 @@ async fn a_role_with_another_share_of_the_gpu_replaces_the_idle_program() {
     assert_eq!(done(&with_share(250)).await, player);
     assert_ne!(done(&with_share(1_000)).await, player);
     assert!(!is_there(i32::try_from(player.as_i64().unwrap()).unwrap()));
+}
+
+/// Whether SIGSTOP has stopped a process.
+fn is_paused(pid: i32) -> bool {
+    let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap();
+    stat.rsplit_once(") ").unwrap().1.starts_with('T')
+}
+
+/// The task of a streaming player on a GPU, whose engine has left the process group.
+fn streaming(bench: &Bench) -> Attempt {
+    let part = TrainingPart { streams: true, shares_gpus: true, ..part("play") };
+    let task = bench.task("w1", &format!("setsid sleep 600 & echo $! >engine{SERVES}"));
+    Attempt { residency: Some(Residency::of(part)), ..on_gpu(task, "GPU-a") }
+}
+
+fn stream_key() -> StreamKey {
+    StreamKey { programs_key: "key".to_owned(), devices: Vec::new() }
+}
+
+#[tokio::test]
+async fn a_streaming_player_is_paused_for_the_turn_of_another_role() {
+    let bench = Bench::new();
+    let player = pid_of(&streaming(&bench)).await;
+    let engine = std::fs::read_to_string(bench.at("engine")).unwrap().trim().parse().unwrap();
+    let trainer = on_gpu_as(&bench, TrainingPart { shares_gpus: true, ..part("train") }, 0);
+
+    done(&on_gpu(trainer.clone(), "GPU-b")).await;
+    assert!(!is_paused(player), "the trainer has another GPU");
+    done(&trainer).await;
+    wait_until(|| is_paused(player) && is_paused(engine)).await;
+    assert_eq!(pid_of(&streaming(&bench)).await, player);
+    assert!(!is_paused(engine));
+
+    done(&trainer).await;
+    wait_until(|| is_paused(engine)).await;
+    let _fetching_its_model = bench.supervisors.expect_stream(stream_key());
+    wait_until(|| !is_paused(player) && !is_paused(engine)).await;
+}
+
+#[tokio::test]
+async fn a_streaming_player_plays_on_only_while_a_task_is_on_its_way() {
+    let bench = Bench::new();
+    let player = pid_of(&streaming(&bench)).await;
+    let uploading = bench.supervisors.expect_stream(stream_key());
+    (0..3).for_each(|_| bench.supervisors.pause_unasked_streams());
+    drop(uploading);
+    bench.supervisors.pause_unasked_streams();
+    // An order to pause would arrive while this task starts.
+    done(&bench.task("w2", SERVES)).await;
+    assert!(!is_paused(player));
+    bench.supervisors.pause_unasked_streams();
+    wait_until(|| is_paused(player)).await;
+    bench.supervisors.yield_slots(0, None).await;
+    assert!(!is_there(player), "a paused player can be ended");
 }

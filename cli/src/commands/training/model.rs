@@ -18,7 +18,7 @@ pub(crate) struct ModelFlags {
     /// The model, such as `g12`.
     #[arg(value_parser = generation)]
     model: Option<u32>,
-    /// Print the shards that it was trained on instead: digest, generation, index, player.
+    /// Print the shards that it was trained on instead: digest, generation, index, players.
     #[arg(long)]
     shards: bool,
     /// Print or download its trainer's state instead.

@@ -376,9 +376,13 @@ fn of_lesson(lesson: &Lesson) -> u16 {
         is_cut,
         lacks_state,
         changes,
+        lost,
     } = *lesson;
-    since(FORMAT_12, skipped > 0 || is_cut || lacks_state.is_some() || changes.is_some())
-        .max(FORMAT_WITH_TRAINING)
+    since(
+        FORMAT_12,
+        skipped > 0 || is_cut || lacks_state.is_some() || changes.is_some() || lost > 0,
+    )
+    .max(FORMAT_WITH_TRAINING)
 }
 
 fn of_optimization(change: &OptimizationChange) -> u16 {

@@ -36,6 +36,7 @@ impl Training {
     pub fn programs_key(&self) -> Option<String> {
         // Code that is not uploaded may have been repaired before the Training was resumed.
         let round = if self.spec.play.task.workspace.upload.is_some() { 0 } else { self.resumed.0 };
+        let round = round.max(self.streams_restarted().map_or(0, |moment| moment.0));
         self.spec.keeps_programs().then(|| format!("{}.{round}.{}", self.started.0, self.id))
     }
 }

@@ -204,7 +204,7 @@ impl Planner<'_> {
 
     /// Whether the games of a generation can be played again.
     fn has_players(&self, generation: &Generation) -> bool {
-        generation.players().all(|model| !self.is_lost(model))
+        generation.streamed_by().is_none() && generation.players().all(|model| !self.is_lost(model))
     }
 
     fn has_blob(&self, blob: &BlobId) -> bool {

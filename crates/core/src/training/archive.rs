@@ -3,7 +3,7 @@
 //! They enter a queue in the log entry that records them. The Training retains all that the queue has, so the window and the
 //! thinning of models need not know of the archive.
 
-use alloc::collections::BTreeSet;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::{String, ToString as _};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -11,7 +11,7 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
 use super::league::opponent_among;
-use super::{Model, Opponent, Training};
+use super::{Model, Opponent, Training, model_names};
 use crate::data::{BlobId, Catalog};
 use crate::limits;
 use crate::time::{Moment, Span};
@@ -45,14 +45,20 @@ pub struct ArchiveBatch {
     player: u32,
     /// Their opponents, as in a generation.
     opponents: Vec<(Opponent, u32)>,
+    /// The models that have played each of its streamed shards, by index.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    streamed: BTreeMap<u32, Vec<u32>>,
 }
 
 impl ArchiveBatch {
-    /// The champion that has played a shard, and its opponent. An imported one has none.
+    /// The champion that has played a shard, and its opponent; of a streamed one, all its models. An imported one has none.
     #[must_use]
     pub fn players_of(&self, shard: u32) -> Vec<String> {
         if self.generation == 0 {
             return Vec::new();
+        }
+        if let Some(models) = self.streamed.get(&shard) {
+            return model_names(models);
         }
         let own = Opponent::Model(self.player);
         let opponent = opponent_among(&self.opponents, shard).unwrap_or(&own);
@@ -160,7 +166,11 @@ impl Training {
         let own = self.generation(generation);
         let player = own.map_or(0, |own| own.player);
         let opponents = own.map(|own| own.opponents.clone()).unwrap_or_default();
-        ArchiveBatch { id, generation, items, player, opponents }
+        let shards = items.iter().filter_map(ArchiveItem::shard);
+        let streamed =
+            shards.filter_map(|index| Some((index, own?.shard_streamed_by(index)?.clone())));
+        let streamed = streamed.collect();
+        ArchiveBatch { id, generation, items, player, opponents, streamed }
     }
 
     /// Queues all that it retains, when it gets an archive.

@@ -70,6 +70,7 @@ impl Training {
             {
                 played.shards = Arc::default();
                 played.sizes = Arc::default();
+                played.players = Arc::default();
                 played.departed = 0;
             }
         }
@@ -124,7 +125,7 @@ impl Training {
         for generation in &self.generations {
             let has_left_window =
                 generation.played.as_ref().is_some_and(|played| played.shards.is_empty());
-            if !has_left_window {
+            if !has_left_window && generation.streamed_by().is_none() {
                 models.extend(generation.players());
             }
         }

@@ -134,6 +134,7 @@ impl Training {
             && old.games_per_shard == new.games_per_shard
             && old.seed_bits == new.seed_bits
             && old.league == new.league
+            && old.streams == new.streams
             && JobSpec { attempt_timeout, ..old.play.clone() } == new.play
     }
 

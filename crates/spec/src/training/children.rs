@@ -1,13 +1,17 @@
 //! The runs of a Training: their ids, their seeds and their specs. `docs/reference/runner-contracts.md` has the contract of their programs.
 
+use std::collections::BTreeSet;
+
 use ringrift_stats::chance::Chance;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 use crate::data::DataWord;
 use crate::gauntlet::stored::GauntletSpec;
 use crate::id::RunId;
 use crate::job::parameters::Parameters;
 use crate::job::stored::JobSpec;
+use crate::limits;
 use crate::play::stored::{Contestant, Play};
 use crate::program::placeholder::Braces;
 use crate::run::stored::RunSpec;
@@ -19,6 +23,18 @@ pub const CURVES_FIELD: &str = "ringrift-curves";
 
 /// The field of a trainer's result that is true if it needs more games, and has written no model.
 pub const NOT_YET_FIELD: &str = "not_yet";
+
+/// The field of a streaming player's result that names the models which have played its games.
+pub const MODELS_FIELD: &str = "models";
+
+/// The numbers in such a field, each once and in order; `None` unless it is a list like `["g6", "g7"]`.
+#[must_use]
+pub fn model_numbers(field: &Value) -> Option<Vec<u32>> {
+    let number = |name: &Value| name.as_str()?.strip_prefix('g')?.parse::<u32>().ok();
+    let numbers: BTreeSet<u32> = field.as_array()?.iter().map(number).collect::<Option<_>>()?;
+    let is_sound = (1..=limits::SHARD_MODELS_MAX).contains(&numbers.len());
+    is_sound.then(|| numbers.into_iter().collect())
+}
 
 /// One run of a generation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]

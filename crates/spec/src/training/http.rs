@@ -233,6 +233,9 @@ pub struct Program {
     /// For `train` only: it writes `RINGRIFT_STATE_OUT`, which the training that continues from its model gets as `RINGRIFT_STATE`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub state: bool,
+    /// For `play` only: it is persistent and plays on between its tasks. Each task hands in the games that have finished.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub stream: bool,
 }
 
 /// How much the trainer trains, and from which model.

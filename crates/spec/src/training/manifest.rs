@@ -48,6 +48,9 @@ const POSITIONS_MAX: i64 = 1 << 40;
     .message("a pool decides about placement: leave that out, or runnerPoolName"))]
 #[schemars(transform = Rule::new("has(self.gate) || !has(self.rating) || !has(self.rating.baselines) || size(self.rating.baselines) == 0")
     .message("rating.baselines need a gate, whose mode may be None"))]
+#[schemars(transform = Rule::new("!has(self.play.stream) || !self.play.stream \
+    || !has(self.league) && (!has(self.react) || !has(self.react.auditPpm) || self.react.auditPpm == 0)")
+    .message("league and react.auditPpm must be left out with play.stream"))]
 pub struct TrainingSpec {
     /// All seeds of its programs and openings follow from it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -97,7 +100,7 @@ pub struct TrainingSpec {
     /// The size of a generation.
     pub generation: Generation,
     /// The self-play program, which produces one shard.
-    pub play: Program,
+    pub play: Player,
     /// The replay buffer: the games that the trainer reads.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub window: Option<Window>,
@@ -319,6 +322,19 @@ pub struct Program {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1, max = 2_678_400))]
     pub task_timeout_seconds: Option<u32>,
+}
+
+/// The program that plays.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[schemars(!deny_unknown_fields)]
+pub struct Player {
+    /// The program.
+    #[serde(flatten)]
+    pub program: Program,
+    /// Whether it is persistent and plays on between its tasks. Each task hands in the games that have finished.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stream: Option<bool>,
 }
 
 /// The program that trains. It has pods of its own if it has `resources`, `placement`, `runnerPoolName` or a variable with `valueFrom`.

@@ -116,6 +116,9 @@ pub struct TrainingSpec {
     /// Whether its persistent programs fit onto one GPU together, so that none is ended for another.
     #[serde(default, skip_serializing_if = "is_default")]
     pub shares_gpus: bool,
+    /// Whether its player keeps games in flight between its tasks, and hands in those that have finished.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub streams: bool,
 }
 
 /// A generation of another Training.
@@ -305,7 +308,8 @@ impl TrainingSpec {
     #[must_use]
     pub fn keeps_own_process(&self, job: &JobSpec) -> bool {
         let play = &self.play;
-        let is_that_of_players = play.task == job.task && play.needs.demand == job.needs.demand;
+        let is_that_of_players =
+            !self.streams && play.task == job.task && play.needs.demand == job.needs.demand;
         let uses_gpus = |job: &JobSpec| job.needs.demand.gpus_wanted_milli() > 0;
         let loses_gpu_to_players = !self.shares_gpus
             && uses_gpus(job)
@@ -390,6 +394,19 @@ impl TrainingSpec {
         Ok(())
     }
 
+    fn validate_stream(&self) -> Checked {
+        if !self.streams {
+            return Ok(());
+        }
+        refuse_if(!self.play.task.persistent, "play.stream", || "needs play.persistent".into())?;
+        refuse_if(self.league.is_some(), "league", || {
+            "must be left out with play.stream: each shard would have one opponent, but games in flight span shards".into()
+        })?;
+        refuse_if(self.react.audit_ppm > 0, "react.audit_ppm", || {
+            "must be 0 with play.stream: a streamed shard cannot be played again".into()
+        })
+    }
+
     fn validate_matches(&self) -> Checked {
         self.league.iter().try_for_each(|league| league.validate(self))?;
         refuse_if(
@@ -458,6 +475,7 @@ impl TrainingSpec {
             || "needs a new network, from initial.program or initial.model".into(),
         )?;
         self.validate_states()?;
+        self.validate_stream()?;
         refuse_if(self.shares_gpus && !self.keeps_programs(), "share_gpus", || {
             "needs play.persistent or train.persistent, since other programs end with their task"
                 .into()
@@ -532,6 +550,7 @@ impl TrainingSpec {
             positions_to_begin,
             archive,
             shares_gpus,
+            streams,
         } = self;
         let of_gate = |GateSpec { contestant: _, play: _, stop: _, mode }: &GateSpec| match mode {
             GateMode::Better => FORMAT_WITH_TRAINING,
@@ -564,6 +583,7 @@ impl TrainingSpec {
             since(FORMAT_12, self.plays_on()),
             since(FORMAT_12, *archive),
             since(FORMAT_12, *shares_gpus),
+            since(FORMAT_12, *streams),
         ])
     }
 }

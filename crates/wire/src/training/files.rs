@@ -51,7 +51,7 @@ pub struct GenerationFile {
     /// The index of a shard.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub index: Option<u32>,
-    /// The champion that played a shard, and its opponent.
+    /// The champion that played a shard, and its opponent. A streamed shard has all models that played it, oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub players: Vec<String>,
     /// The games of a shard.

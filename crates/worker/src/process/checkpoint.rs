@@ -3,6 +3,7 @@
 //! ```text
 //! checkpoints/4711/checkpoint   RINGRIFT_CHECKPOINT of the task under the supervisor with this process id
 //! checkpoints/4711/agent.sock   where that task asks for a checkpoint
+//! checkpoints/4711/stream       RINGRIFT_STREAM of its streaming player, which outlasts the tasks
 //! checkpoints/staged-7          a checkpoint on its way to or from the cluster
 //! ```
 //!
@@ -79,6 +80,7 @@ pub(super) struct CheckpointDir {
     pub(super) path: PathBuf,
     listener: UnixListener,
     has_task: AtomicBool,
+    has_stream: AtomicBool,
 }
 
 impl CheckpointRoot {
@@ -120,7 +122,13 @@ impl CheckpointRoot {
         fs::rename(new, parent.join(CHECKPOINT_SOCKET))?;
         let root = Arc::clone(self);
         let path = parent.join("checkpoint");
-        Ok(CheckpointDir { root, path, listener, has_task: AtomicBool::new(true) })
+        Ok(CheckpointDir {
+            root,
+            path,
+            listener,
+            has_task: AtomicBool::new(true),
+            has_stream: AtomicBool::new(false),
+        })
     }
 
     fn give_to_tasks(&self, path: &Path) -> io::Result<()> {
@@ -142,6 +150,26 @@ impl CheckpointDir {
         }
         self.has_task.store(true, Ordering::Relaxed);
         Ok(())
+    }
+
+    pub(super) fn stream_directory(&self) -> PathBuf {
+        self.path.with_file_name("stream")
+    }
+
+    /// Creates the empty directory of a streaming player that is about to start.
+    pub(super) fn begin_stream(&self) -> io::Result<()> {
+        let path = self.stream_directory();
+        self.has_stream.store(true, Ordering::Relaxed);
+        self.root.trash.take_now(&path)?;
+        fs::create_dir(&path)?;
+        self.root.give_to_tasks(&path)
+    }
+
+    /// Removes it, if the program that has ended had one.
+    pub(super) fn end_stream(&self) {
+        if self.has_stream.swap(false, Ordering::Relaxed) {
+            let _cleared_at_next_start = self.root.trash.take_now(&self.stream_directory());
+        }
     }
 
     /// Takes the files of an ended task out, and has them stored if it `is_evicted`.

@@ -3,12 +3,16 @@
 //! Ordinary ones end by themselves after a minute. The *residents*, of a Training or of reusing Jobs, stay for as long as
 //! their deadline is renewed.
 
+mod streams;
+
 use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use ringrift_wire::warm::TrainingPart;
 
+use self::streams::Activity;
+pub use self::streams::{StreamKey, StreamTask};
 use super::{Attempt, reuse};
 use crate::gpus;
 
@@ -27,13 +31,15 @@ pub struct Residency {
     pub gpu_milli: u32,
     /// They keep its directories in the node's caches while its program is idle.
     pub pins: Vec<Arc<dyn Any + Send + Sync>>,
+    /// The numbers of its GPUs.
+    pub devices: Vec<u16>,
 }
 
 impl Residency {
     /// That of an attempt which holds nothing yet.
     #[must_use]
     pub const fn of(part: TrainingPart) -> Self {
-        Self { part, gpu_milli: 0, pins: Vec::new() }
+        Self { part, gpu_milli: 0, pins: Vec::new(), devices: Vec::new() }
     }
 }
 
@@ -47,6 +53,8 @@ pub(super) struct ProgramKey {
     cpu_milli: u32,
     gpu_milli: Option<u32>,
     reuse_key: Option<String>,
+    /// A player that is paused with its games cannot serve another role.
+    streams: bool,
 }
 
 impl ProgramKey {
@@ -59,15 +67,17 @@ impl ProgramKey {
             cpu_milli: attempt.cpu_milli,
             gpu_milli: attempt.residency.as_ref().map(|it| it.gpu_milli),
             reuse_key: attempt.reuse_key().map(str::to_owned),
+            streams: attempt.streams(),
         }
     }
 
     pub(super) fn is_of(&self, attempt: &Attempt) -> bool {
-        let Self { argv, env, cwd, memory_mib, cpu_milli, gpu_milli, reuse_key } = self;
+        let Self { argv, env, cwd, memory_mib, cpu_milli, gpu_milli, reuse_key, streams } = self;
         (argv, cwd, reuse_key.as_deref()) == (&attempt.argv, &attempt.cwd, attempt.reuse_key())
             && (*env == attempt.env
                 || reuse_key.is_some() && reuse::lasting(env).eq(reuse::lasting(&attempt.env)))
             && (*memory_mib, *cpu_milli) == (attempt.memory_mib, attempt.cpu_milli)
+            && *streams == attempt.streams()
             && *gpu_milli == attempt.residency.as_ref().map(|it| it.gpu_milli)
     }
 }
@@ -84,6 +94,7 @@ struct IdleProgram<L> {
     command: ProgramKey,
     /// As of its last task; `None` unless it is a resident.
     resident: Option<Residency>,
+    activity: Activity,
 }
 
 impl<L> IdleProgram<L> {
@@ -120,17 +131,25 @@ impl<L> IdleProgram<L> {
 pub(super) struct IdlePrograms<L> {
     programs: Vec<IdleProgram<L>>,
     pub(super) slots: usize,
+    /// The tasks of streaming players that are being prepared or handed in.
+    stream_tasks: Vec<Weak<StreamKey>>,
 }
 
 impl<L> IdlePrograms<L> {
     pub(super) const fn new(slots: usize) -> Self {
-        Self { programs: Vec::new(), slots }
+        Self { programs: Vec::new(), slots, stream_tasks: Vec::new() }
     }
 
     /// Adds the program of an attempt. Returns the one that it displaces.
     pub(super) fn keep(&mut self, attempt: &Attempt, supervisor: L) -> Option<L> {
         let resident = if attempt.keeps_programs() { attempt.residency.clone() } else { None };
-        self.programs.push(IdleProgram { supervisor, command: ProgramKey::of(attempt), resident });
+        let activity = if attempt.streams() { Activity::Plays } else { Activity::Waits };
+        self.programs.push(IdleProgram {
+            supervisor,
+            command: ProgramKey::of(attempt),
+            resident,
+            activity,
+        });
         let new = self.programs.last()?;
         let residents_max = self.slots.saturating_mul(RESIDENTS_OF_SLOT_MAX);
         let at = self

@@ -18,7 +18,7 @@ use tokio::net::UnixStream;
 use tokio::process::Child;
 
 use super::checkpoint::{CheckpointDir, CheckpointRoot};
-use super::idle::IdlePrograms;
+use super::idle::{IdlePrograms, StreamKey, StreamTask};
 use super::pod_memory::{MemoryLevel, PodMemory};
 use super::shared_memory::{InUse, SharedMemory};
 use super::tree::groups_in_session;
@@ -182,6 +182,30 @@ impl Supervisors {
         self.free_memory(u64::from(attempt.memory_mib) << 20).await;
     }
 
+    /// Lets a streaming player play on while a task for it is prepared or handed in.
+    #[must_use]
+    pub fn expect_stream(&self, key: StreamKey) -> StreamTask {
+        let mut idle = self.idle();
+        let (task, paused) = idle.expect_stream(key);
+        if let Some(supervisor) = paused {
+            supervisor.tell(&Order::Resume);
+        }
+        task
+    }
+
+    pub(super) fn pause_streams_for(&self, attempt: &Attempt) {
+        for supervisor in self.idle().pause_for(attempt) {
+            supervisor.tell(&Order::Pause);
+        }
+    }
+
+    /// Pauses the streaming players that have had no task at this call and the one before.
+    pub fn pause_unasked_streams(&self) {
+        for supervisor in self.idle().pause_unasked() {
+            supervisor.tell(&Order::Pause);
+        }
+    }
+
     /// Ends idle residents until so many bytes are free, and at least the spare part of the memory.
     pub(crate) async fn free_memory(&self, bytes: u64) {
         let is_short = || {
@@ -220,6 +244,7 @@ impl Supervisors {
 
     /// Keeps a supervisor for the next program. The one before has ended, with all its processes.
     pub(super) fn put_back(&self, mut supervisor: Supervisor) {
+        supervisor.checkpoint.iter().for_each(|directory| directory.end_stream());
         supervisor.group = None;
         supervisor.shared_memory = None;
         self.ready.lock().unwrap_or_else(PoisonError::into_inner).push(supervisor);

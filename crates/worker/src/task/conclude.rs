@@ -8,7 +8,7 @@ use ringrift_spec::program::failure::is_retried;
 use ringrift_spec::training::children::CURVES_FIELD;
 use ringrift_wire::exact::ExactJson;
 
-use super::{ItemEnd, TaskContext, builds, give_up, large, log_copies};
+use super::{ItemEnd, TaskContext, builds, give_up, large, log_copies, streamed};
 use crate::completions::Haste;
 use crate::curves;
 use crate::data::Outputs;
@@ -61,6 +61,7 @@ pub(super) async fn conclude(
         Ending::Exited { code: 0 } | Ending::Done { .. } if is_pair => {
             games::report(&finished, &attempt.log).await
         }
+        Ending::Done { .. } if attempt.streams() => streamed::checked(finished.result()),
         Ending::Exited { code: 0 } | Ending::Done { .. } => Ok(finished.result()),
         _ => {
             let has_failed = finished.ending.has_failed().is_some();

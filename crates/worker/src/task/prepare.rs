@@ -85,6 +85,7 @@ impl Prepared {
     pub(crate) fn equip_resident(&mut self, runners: &Runners) {
         if let Some(resident) = &mut self.attempt.residency {
             resident.gpu_milli = self.item.devices.iter().map(|it| milli(it.part)).sum();
+            resident.devices = self.item.devices.iter().map(|reserved| reserved.device).collect();
             resident
                 .pins
                 .push(Arc::new((runners.workspaces.pin(&self.note.workspaces), self.pins.clone())));

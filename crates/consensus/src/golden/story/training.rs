@@ -53,6 +53,7 @@ fn start() -> TrainingChange {
         candidate: None,
         archive: false,
         shares_gpus: false,
+        streams: false,
         positions_to_begin: 0,
         positions_before: 0,
         candidate_state: None,
@@ -115,6 +116,7 @@ impl Story {
             is_cut: false,
             lacks_state: None,
             changes: None,
+            lost: 0,
         };
         let steps = [
             TrainingStep::Trained(model(0).into()),
@@ -245,6 +247,7 @@ impl Story {
             is_cut: true,
             lacks_state: Some(1),
             changes: Some(blob(4)),
+            lost: 0,
         };
         let step = |story: &mut Self, generation, step| {
             let version = story.machine.trainings()[&"kept".parse().unwrap()].version;

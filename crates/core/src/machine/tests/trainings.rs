@@ -15,6 +15,7 @@ mod programs;
 mod reactions;
 mod removals;
 mod states;
+mod streams;
 mod updates;
 mod window;
 
@@ -84,6 +85,7 @@ fn spec(order: Order, generations: u32) -> TrainingSpec {
         candidate: None,
         archive: false,
         shares_gpus: false,
+        streams: false,
         positions_to_begin: 0,
         positions_before: 0,
         candidate_state: None,

@@ -118,9 +118,10 @@ impl Machine {
         }
         // A model that has diverged may never finish its games.
         for number in next..self.training(id)?.next_generation() {
+            let streams = self.training(id)?.spec_of(Stage::Play, number).streams;
             let generation = self.generation(id, number)?;
             if generation.played.is_none()
-                && core::mem::replace(&mut generation.player, model) != model
+                && (core::mem::replace(&mut generation.player, model) != model || streams)
             {
                 self.revise_stage(id, number, Stage::Play)?;
             }
@@ -150,7 +151,7 @@ impl Machine {
         for (number, generation) in (0..).zip(&mut training.generations).skip(1) {
             generation.is_abandoned =
                 number != kept && (generation.is_abandoned || models.contains(&number));
-            if !models.contains(&generation.player) {
+            if !generation.was_played_by(&models) {
                 continue;
             }
             if number <= training.settled {

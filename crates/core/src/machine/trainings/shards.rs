@@ -30,6 +30,12 @@ impl Machine {
                 "must be one that was played, but the games of g0 were imported",
             ));
         }
+        if generation.streamed_by().is_some() {
+            let problem = format!(
+                "is g{number}, whose games were streamed and cannot be played again; take bad ones out with `ringrift training drop-games {id} g{number}`"
+            );
+            return Err(invalid("generation", problem));
+        }
         generation.wants_replay = true;
         generation.replayed = None;
         generation.wanted_replacement = None;

@@ -32,6 +32,7 @@ impl Machine {
             divergence(training),
             empty_fork(training),
             cut_window(training),
+            lost_shards(training),
             missing_state(training),
             few_generations_left(training),
             late_archive(training, now),
@@ -183,6 +184,14 @@ fn cut_window(training: &Training) -> Option<String> {
         "the replay buffer of g{number} has only {} positions, since it may have at most {} older shards; raise generation.games_per_shard, or lower window.positions_max",
         lesson.positions,
         limits::WINDOW_SHARDS_MAX
+    ))
+}
+
+fn lost_shards(training: &Training) -> Option<String> {
+    let (number, lesson) = training.newest_lesson().filter(|(_, lesson)| lesson.lost > 0)?;
+    Some(format!(
+        "the replay buffer of g{number} lacks {} of its shards, which are lost and cannot be played again; a store would keep them",
+        lesson.lost
     ))
 }
 

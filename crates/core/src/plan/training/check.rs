@@ -145,6 +145,9 @@ impl Planner<'_> {
     fn doubt(&self, number: u32, shards: &Shards) -> Option<Doubt> {
         self.training.generation(number).filter(|generation| self.has_players(generation))?;
         let spec = self.training.spec_of(Stage::Play, number);
+        if spec.streams {
+            return None;
+        }
         if spec.react.quality
             && let Some(suspect) = Self::suspect(spec, shards)
         {

@@ -5,6 +5,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
+use ringrift_spec::training::children::{MODELS_FIELD, model_numbers};
 use serde_json::Value;
 use serde_json::value::RawValue;
 
@@ -41,6 +42,11 @@ impl ResultFields {
 
     pub(super) fn blob(&self, name: &str) -> Option<BlobId> {
         self.0.get(name)?.as_str()?.parse().ok()
+    }
+
+    /// The models that a streaming player names.
+    pub(super) fn models(&self) -> Option<Vec<u32>> {
+        model_numbers(self.0.get(MODELS_FIELD)?)
     }
 
     pub(super) fn finite(&self, name: &str) -> Option<f64> {

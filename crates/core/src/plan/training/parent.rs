@@ -33,7 +33,10 @@ impl Planner<'_> {
         if is_decided || self.runs.refusal.is_some() {
             return ruling;
         }
-        let Some((model, state)) = self.lost_state(number) else { return ruling };
+        let Some((model, state)) = self.lost_state(number) else {
+            let is_in_vain = self.misses_shards(number, Stage::Train);
+            return if is_in_vain { Ruling::Begin(number, Stage::Train) } else { ruling };
+        };
         let left = self.training_due().after(limits::TRAINER_STATE_WAIT).since(self.runs.now);
         if left == Span(0) || !self.catalog.may_return(state) {
             return Ruling::Begin(number, Stage::Train);

@@ -2,6 +2,7 @@
 
 use alloc::collections::BTreeMap;
 use alloc::string::String;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use ringrift_spec::training::children::{CURVES_FIELD, NOT_YET_FIELD};
@@ -72,6 +73,9 @@ pub(super) fn played<'a>(
         }
         reported().map(|fields| fields.count(name).map(u64::from)).sum()
     };
+    let streamed = reported().filter(|_| spec.streams);
+    let players: Arc<[Vec<u32>]> =
+        streamed.map(|fields| fields.models().unwrap_or_default()).collect();
     Played {
         games: shards.clone().map(|shard| u64::from(games(shard))).sum(),
         positions: shards.clone().map(|shard| u64::from(positions(shard))).sum(),
@@ -83,6 +87,8 @@ pub(super) fn played<'a>(
         metrics: room.map(|room| fields::means(reported(), &COUNTS, room)).unwrap_or_default(),
         lacks_positions: room.is_some() && reported().any(|fields| !fields.has("positions")),
         departed: 0,
+        models: players.iter().flatten().copied().collect(),
+        players,
     }
 }
 

@@ -2,7 +2,7 @@
 
 use alloc::boxed::Box;
 use alloc::format;
-use alloc::string::{String, ToString as _};
+use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
 use super::parent::TrainerStart;
@@ -12,13 +12,13 @@ use crate::command::FORMAT_12;
 use crate::data::{BlobId, DataWord};
 use crate::time::Moment;
 use crate::training::{
-    Initial, Lesson, Stage, Training, TrainingChange, TrainingStep, UNCHANGED, decimal,
+    Initial, Lesson, Stage, Training, TrainingChange, TrainingStep, UNCHANGED, decimal, model_names,
 };
 
 /// A training whose manifest has no digest yet.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Syllabus {
-    /// A line for each shard of the window, oldest first: digest, generation, index, and the model that played it.
+    /// A line for each shard of the window, oldest first: digest, generation, index, and the models that played it.
     pub manifest: String,
     /// A line of JSON for each of these shards, for the trainer.
     pub details: String,
@@ -29,6 +29,7 @@ pub struct Syllabus {
     window: WindowExtent,
     begun: Moment,
     samples: u64,
+    lost: u16,
     preferences: Vec<String>,
 }
 
@@ -42,7 +43,7 @@ impl Syllabus {
         details: BlobId,
         changes: Option<BlobId>,
     ) -> TrainingChange {
-        let Self { generation, start, window, begun, samples, .. } = *self;
+        let Self { generation, start, window, begun, samples, lost, .. } = *self;
         let TrainerStart { parent, model, state, lacks_state } = start;
         let WindowExtent { oldest, skipped, positions, is_cut } = window;
         let mut variables = Vec::from([
@@ -74,6 +75,7 @@ impl Syllabus {
                 is_cut,
                 lacks_state,
                 changes,
+                lost,
             }),
         );
         TrainingChange::Step { version: training.version, generation, step }
@@ -96,6 +98,26 @@ impl Planner<'_> {
                 && !self.is_beyond_replay(*older)
         });
         awaited.map(|(older, ..)| older)
+    }
+
+    /// The lost shards of these generations that no replay will bring back.
+    fn lost_for_good(&self, oldest: u32, newest: u32) -> u16 {
+        if self.catalog.lost().is_empty() || self.format < FORMAT_12 {
+            return 0;
+        }
+        let window = self.training.games_until(newest).filter(|(number, ..)| *number >= oldest);
+        let unplayable =
+            window.filter(|(number, generation, _)| *number == 0 || !self.has_players(generation));
+        let shards = unplayable.flat_map(|(_, generation, _)| generation.shards());
+        u16::try_from(shards.filter(|(_, shard)| self.lacks(*shard)).count()).unwrap_or(u16::MAX)
+    }
+
+    /// Whether the run of a stage cannot succeed, since its window has lost such a shard after the submission.
+    pub(super) fn misses_shards(&self, number: u32, stage: Stage) -> bool {
+        let lesson = self.training.generation(number).and_then(|generation| generation.lesson);
+        self.run_of(stage, number)
+            .is_some_and(|run| run.ledger.tasks_done == 0 && !(self.is_held)(run))
+            && lesson.is_some_and(|lesson| self.lost_for_good(lesson.oldest, number) > lesson.lost)
     }
 
     /// The window and the parent of a model; `None` while a lost shard of the window is played again.
@@ -129,6 +151,7 @@ impl Planner<'_> {
             window,
             begun: self.runs.now,
             samples,
+            lost: self.lost_for_good(window.oldest, number),
         })
     }
 
@@ -159,11 +182,16 @@ impl Planner<'_> {
             let player = format!("g{}", generation.player);
             for (index, shard) in generation.shards() {
                 if (number, index) >= (window.oldest, window.skipped) && !self.lacks(shard) {
-                    manifest.push_str(&format!("{shard} g{number} {index} {player}\n"));
-                    let opponent = generation.opponent_of(index).map(|it| it.to_string());
-                    let both = [&player, opponent.as_ref().unwrap_or(&player)];
+                    let streamed = generation.shard_streamed_by(index).map(|own| model_names(own));
+                    let column =
+                        streamed.as_ref().map_or_else(|| player.clone(), |names| names.join(","));
+                    manifest.push_str(&format!("{shard} g{number} {index} {column}\n"));
+                    let opponent = generation.opponent_of(index).map(ToString::to_string);
+                    let both =
+                        || [player.clone(), opponent.unwrap_or_else(|| player.clone())].into();
                     let players =
-                        serde_json::to_string(if number > 0 { &both[..] } else { &[] }).ok()?;
+                        if number > 0 { streamed.unwrap_or_else(both) } else { Vec::new() };
+                    let players = serde_json::to_string(&players).ok()?;
                     let [games, positions] = played.size_of(index as usize);
                     details.push_str(&format!(
                         r#"{{"generation":{number},"index":{index},"players":{players},"games":{games},"positions":{positions}}}"#

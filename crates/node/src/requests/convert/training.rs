@@ -246,11 +246,13 @@ fn generation(
     } = generation;
     let [loss, holdout_loss] = generation.losses().map(|it| it.filter(|loss| loss.is_finite()));
     let costs: [Option<Span>; 2] = [played.as_ref().map(|it| it.cost), model.map(|it| it.cost)];
+    let players = Vec::from_iter(generation.streamed_by().into_iter().flatten().copied());
     let too_early = was_too_early.then(|| "its trainer needed more games".to_owned());
     wire::GenerationStatus {
         generation: number,
         state,
-        player: *player,
+        player: players.last().copied().unwrap_or(*player),
+        players,
         games: played.as_ref().map_or(0, |it| it.games),
         positions: played.as_ref().map_or(0, |it| it.positions),
         excluded: *is_excluded,

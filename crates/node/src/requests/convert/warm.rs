@@ -2,6 +2,7 @@
 //! and directory, so all that differs between the runs moves into the payload.
 
 use ringrift_core::command::FORMAT_10;
+use ringrift_core::data::DataWord;
 use ringrift_core::machine::Machine;
 use ringrift_core::queue::item::{Item, Origin};
 use ringrift_core::queue::process::AGENTS_VARIABLES;
@@ -22,6 +23,7 @@ pub(super) fn part(machine: &Machine, item: &Item) -> Option<Box<TrainingPart>> 
         role: role(run).to_owned(),
         programs_key: training.programs_key(),
         shares_gpus: training.spec.shares_gpus,
+        streams: training.model_to_stream(&run.id).is_some(),
     }))
 }
 
@@ -54,6 +56,10 @@ pub(super) fn assign(
         return process;
     }
     let training = machine.training_of_run(run);
+    if let Some((model, digest)) = training.and_then(|training| training.model_to_stream(&run.id)) {
+        process.env.insert("RINGRIFT_MODEL".to_owned(), DataWord::Input(digest).to_string());
+        process.env.insert("RINGRIFT_MODEL_NAME".to_owned(), format!("g{model}"));
+    }
     let kept = training.and_then(|it| Some((it.id.to_string(), it.programs_key()?)));
     if kept.is_some() || training.is_some() && matches!(run.spec, RunSpec::Job(_)) {
         move_variables(&mut process, role(run));

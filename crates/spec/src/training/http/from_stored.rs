@@ -54,6 +54,7 @@ pub fn spec(spec: &TrainingSpec) -> http::TrainingSpec {
         positions_to_begin,
         archive,
         shares_gpus,
+        streams,
     } = *spec;
     let shared = &play.task;
     let priority = play.priority;
@@ -82,7 +83,7 @@ pub fn spec(spec: &TrainingSpec) -> http::TrainingSpec {
             games,
             games_per_shard: (!scales_shards).then_some(games_per_shard),
         },
-        play: program(play),
+        play: http::Program { stream: streams, ..program(play) },
         window,
         train: http::Program { state: has_state, ..program(train) },
         learning: http::Learning {
@@ -172,6 +173,7 @@ fn program(job: &JobSpec) -> http::Program {
             .map(whole_seconds),
         persistent: job.task.persistent,
         state: false,
+        stream: false,
     }
 }
 

@@ -93,6 +93,7 @@ pub fn spec(
         positions_to_begin: positions_min.unwrap_or(0),
         archive,
         shares_gpus: share_gpus,
+        streams: play.stream,
         positions_before: initial.positions_before.unwrap_or(0),
         initial_state: initial.state.as_ref().map(|it| digest("initial.state", it)).transpose()?,
         candidate_state: candidate_state.map(|it| digest("candidate_state", &it)).transpose()?,
@@ -110,6 +111,9 @@ fn role(
 ) -> Result<JobSpec, SpecError> {
     if program.state && field != "train" {
         return Err(SpecError::new(format!("{field}.state"), "is for train only"));
+    }
+    if program.stream && field != "play" {
+        return Err(SpecError::new(format!("{field}.stream"), "is for play only"));
     }
     job_of(parsers, program.clone(), training, priority)
         .map_err(|it| it.rename(|inner| as_given(&format!("{field}.{inner}"))))
@@ -271,6 +275,7 @@ fn job_of(
         timeout_seconds,
         persistent,
         state: _,
+        stream,
     } = program;
     job_spec(
         parsers,
@@ -295,7 +300,7 @@ fn job_of(
             max_failures: None,
             task_deadline_seconds: None,
             retry_on: Vec::new(),
-            persistent,
+            persistent: persistent || stream,
         },
     )
 }

@@ -2,7 +2,8 @@
 
 use super::{
     Fork, Gate, GateMode, Generation, Initial, League, Learning, OnDivergence, Order, Pace,
-    Plateau, Program, Rating, RatingBaseline, React, Rollback, Trainer, TrainingSpec, When, Window,
+    Plateau, Player, Program, Rating, RatingBaseline, React, Rollback, Trainer, TrainingSpec, When,
+    Window,
 };
 use crate::control::Control;
 use crate::job::manifest::Placement;
@@ -61,7 +62,7 @@ impl TrainingSpec {
             workspace: Workspace { working_dir: cwd, upload, setup, output },
             initial: initial.into(),
             generation: Generation { games, games_per_shard },
-            play: play.into(),
+            play: Player { stream: play.stream.then_some(true), program: play.into() },
             window: Some(window.into()),
             train: Trainer {
                 state: Some(train.state),
@@ -145,6 +146,7 @@ impl From<http::Program> for Program {
             timeout_seconds,
             persistent,
             state: _,
+            stream: _,
         } = program;
         Self {
             command: argv,

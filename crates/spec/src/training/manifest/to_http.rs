@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
     Fork, Gate, GateMode, Generation, Initial, League, Learning, OnDivergence, Order, Pace,
-    Plateau, Program, Rating, RatingBaseline, React, Rollback, Trainer, TrainingSpec, When, Window,
+    Plateau, Player, Program, Rating, RatingBaseline, React, Rollback, Trainer, TrainingSpec, When,
+    Window,
 };
 use crate::manifest::{Converted, ManifestError, Target, convert_list, inside};
 use crate::play::manifest::rules::join_options;
@@ -173,7 +174,15 @@ impl Program {
             timeout_seconds: task_timeout_seconds.map(u64::from),
             persistent: persistent.unwrap_or_default(),
             state: false,
+            stream: false,
         })
+    }
+}
+
+impl Player {
+    fn into_http(self, needs: &Needs) -> Converted<http::Program> {
+        let Self { program, stream } = self;
+        Ok(http::Program { stream: stream.unwrap_or_default(), ..program.into_http(needs)? })
     }
 }
 
