@@ -97,23 +97,23 @@ async fn prepare<K: Kind>(
 /// Submitting twice is harmless, so it does not matter whether an earlier attempt took effect.
 async fn submit<K: Kind>(
     object: &K,
-    Built { submit, pool, train_pool }: Built,
+    Built { submit, pool, train_pool, prepare_pool }: Built,
     spelling: &Spelling,
     cluster_id: &str,
     context: &Context,
 ) -> Result<(), StageError> {
     let namespace = namespace_of(object.meta());
-    for pool in pool.into_iter().chain(train_pool) {
+    for pool in [pool, train_pool, prepare_pool].into_iter().flatten() {
         make_pool(pool, context).await?;
     }
     // In a new Kubernetes cluster, the agents take reports only after they have got its keys, which takes a pool.
-    if submit.pool.is_some() || submit.train_pool.is_some() {
+    let pools = [&submit.pool, &submit.train_pool, &submit.prepare_pool];
+    if pools.iter().any(|pool| pool.is_some()) {
         confirm_namespace(namespace, context).await?;
     }
-    for pool in object.control().runner_pool_name.iter().chain(object.pool_of_trainer()) {
+    for pool in object.control().runner_pool_name.iter().chain(object.pools_of_steps()) {
         freshness::await_rollout(namespace, pool, cluster_id, context).await?;
     }
-    let pools = [&submit.pool, &submit.train_pool];
     let stale = match &object.meta().creation_timestamp {
         Some(created) if !was_held_back(object) => {
             let stale = freshness::stale_runners(pools, created.0, context).await?;
@@ -177,7 +177,9 @@ fn was_held_back<K: Kind>(object: &K) -> bool {
 async fn update<K: Kind>(object: &K, run: &RunStatus, context: &Context) -> Result<(), StageError> {
     let mut reader = Reader::new(context);
     let (built, spelling) = prepare(object, &[], &mut reader, context).await?;
-    let Submit { spec: RunSpec::Training(mut spec), pool, train_pool, .. } = built.submit else {
+    let Submit { spec: RunSpec::Training(mut spec), pool, train_pool, prepare_pool, .. } =
+        built.submit
+    else {
         return Ok(());
     };
     // It cannot change, and the object that it names may have been deleted.
@@ -186,13 +188,17 @@ async fn update<K: Kind>(object: &K, run: &RunStatus, context: &Context) -> Resu
         let text = "a Training in pods needs spec.image or spec.runnerPoolName";
         return Err(StageError::Waits(Reason::SpecInvalid, text.to_owned()));
     }
-    for pool in built.pool.into_iter().chain(built.train_pool) {
+    for pool in [built.pool, built.train_pool, built.prepare_pool].into_iter().flatten() {
         make_pool(pool, context).await?;
     }
     let train_pool = train_pool.or_else(|| pool.clone());
-    let stale =
-        freshness::stale_runners([&pool, &train_pool], context.clock.wall(), context).await?;
-    let update = TrainingUpdate { spec: Some(*spec), patch: None, pool, train_pool };
+    let stale = freshness::stale_runners(
+        [&pool, &train_pool, &prepare_pool],
+        context.clock.wall(),
+        context,
+    )
+    .await?;
+    let update = TrainingUpdate { spec: Some(*spec), patch: None, pool, train_pool, prepare_pool };
     let path = format!("/trainings/{}/orders", run.run_id);
     let order = TrainingAction::Update(Box::new(update));
     match context.agents.post::<_, TrainingSummary>(&path, &order).await {
@@ -215,18 +221,19 @@ async fn restore_pool<K: Kind>(
     name: Option<&str>,
     context: &Context,
 ) -> Result<(), StageError> {
-    if object.pool_of_trainer().is_some_and(|own| Some(own.as_str()) == name) {
+    if object.pools_of_steps().iter().any(|own| Some(own.as_str()) == name) {
         return Ok(());
     }
     // A run that is there needs its predecessors no more, and a TTL may have deleted them.
     let (built, _) = prepare(object, &[], &mut Reader::new(context), context).await?;
     let Some(mut pool) = built.pool else { return Ok(()) };
     let is_named = |it: &RunnerPool| it.metadata.name.as_deref() == name;
-    if let Some(of_trainer) = built.train_pool {
-        // With two pools, the trainer's is made again only if the name matches.
-        pool = if is_named(&of_trainer) { of_trainer } else { pool };
-    } else {
+    let of_steps = Vec::from_iter(built.train_pool.into_iter().chain(built.prepare_pool));
+    if of_steps.is_empty() {
         pool.metadata.name = name.map(str::to_owned).or(pool.metadata.name);
+    } else if let Some(own) = of_steps.into_iter().find(is_named) {
+        // With several pools, that of a step is made again only if the name matches.
+        pool = own;
     }
     Ok(make_pool(pool, context).await?)
 }
@@ -264,20 +271,23 @@ async fn adjust<K: Kind>(
     }
     let Some(change) = change(object, &run) else { return Ok(run) };
     if change.suspended == Some(false) {
-        let of_trainer = pool_of_trainer(object, context).await;
-        let stale =
-            freshness::stale_runners([&run.pool, &of_trainer], context.clock.wall(), context)
-                .await?;
+        let [of_trainer, of_prepare] = pools_of_steps(object, context).await.unwrap_or_default();
+        let stale = freshness::stale_runners(
+            [&run.pool, &of_trainer, &of_prepare],
+            context.clock.wall(),
+            context,
+        )
+        .await?;
         freshness::drain(stale, context).await?;
     }
     Ok(context.agents.patch(&format!("/runs/{}", run.run_id), &change).await?)
 }
 
 /// The status of a Training names only the pool of its players.
-async fn pool_of_trainer<K: Kind>(object: &K, context: &Context) -> Option<String> {
+async fn pools_of_steps<K: Kind>(object: &K, context: &Context) -> Option<[Option<String>; 2]> {
     object.generations()?;
     let (built, _) = prepare(object, &[], &mut Reader::new(context), context).await.ok()?;
-    built.submit.train_pool
+    Some([built.submit.train_pool, built.submit.prepare_pool])
 }
 
 fn change<K: Kind>(object: &K, run: &RunStatus) -> Option<ChangeRun> {

@@ -15,6 +15,7 @@ use ringrift_wire::run::Submit;
 use serde_json::{Value, json};
 
 use super::dereference::Referenced;
+use super::kind::Step;
 use super::{Kind, run_id};
 use crate::args::Settings;
 use crate::server::namespace_of;
@@ -36,6 +37,8 @@ pub(super) struct Built {
     pub(super) pool: Option<RunnerPool>,
     /// The same for the trainer of a Training.
     pub(super) train_pool: Option<RunnerPool>,
+    /// The same for its `prepare` step.
+    pub(super) prepare_pool: Option<RunnerPool>,
 }
 
 /// The API server has checked bounds by the schema and relations by CEL. So a spec that is refused here was stored under an older
@@ -55,6 +58,7 @@ pub(super) fn build<K: Kind>(
     let kueue_queue = referenced.kueue_queue.or(label);
     let mut pool = None;
     let mut train_pool = None;
+    let mut prepare_pool = None;
     if object.control().runner_pool_name.is_none()
         && let Some(image) = image
     {
@@ -71,10 +75,12 @@ pub(super) fn build<K: Kind>(
         };
         let (env, placement) = object.take_for_pods();
         pool = Some(pool_for(json!(object.control().resources), env, placement.clone())?);
-        if object.pool_of_trainer().is_none()
-            && let Some((resources, env, own)) = object.take_for_trainer()
-        {
-            train_pool = Some(pool_for(json!(resources), env, own.or(placement))?);
+        for (step, made) in [(Step::Prepare, &mut prepare_pool), (Step::Train, &mut train_pool)] {
+            if object.pool_of(step).is_none()
+                && let Some((resources, env, own)) = object.take_for(step)
+            {
+                *made = Some(pool_for(json!(resources), env, own.or_else(|| placement.clone()))?);
+            }
         }
     }
     let name = |given: Option<&String>, made: &Option<RunnerPool>| {
@@ -82,16 +88,18 @@ pub(super) fn build<K: Kind>(
         Some(format!("{namespace}:{name}"))
     };
     let pool_name = name(object.control().runner_pool_name.as_ref(), &pool);
-    let train_pool_name = name(object.pool_of_trainer(), &train_pool);
+    let train_pool_name = name(object.pool_of(Step::Train), &train_pool);
+    let prepare_pool_name = name(object.pool_of(Step::Prepare), &prepare_pool);
     let run_id = run_id::<K>(object.meta());
     let (queue, spec) = object.into_manifest().into_http(Target::Kubernetes)?;
     let submit = Submit {
         after: referenced.after,
         pool: pool_name,
         train_pool: train_pool_name,
+        prepare_pool: prepare_pool_name,
         ..Submit::new(run_id, queue, spec)
     };
-    Ok(Built { submit, pool, train_pool })
+    Ok(Built { submit, pool, train_pool, prepare_pool })
 }
 
 /// Fills in what contestants take from their Engines. Returns the image of the object, or else that of its Engines.

@@ -28,7 +28,7 @@ pub(super) type StaleRunner = (String, Arc<Origin>);
 
 /// The runners of these pools that are stale for an object that has been ready to run since this time.
 pub(super) async fn stale_runners(
-    pools: [&Option<String>; 2],
+    pools: [&Option<String>; 3],
     since: Timestamp,
     context: &Context,
 ) -> Result<Vec<StaleRunner>, StageError> {

@@ -14,10 +14,20 @@ use ringrift_spec::limits;
 use ringrift_spec::play::manifest::Contestant;
 use ringrift_spec::program::manifest::EnvVar;
 use ringrift_spec::resources::manifest::Resources;
-use ringrift_spec::training::manifest::Fork;
+use ringrift_spec::training::manifest::{Fork, Prepare, Trainer};
 use ringrift_wire::manifest::Manifest;
 
 use crate::server::Stored;
+
+/// A program of a Training that may have pods of its own.
+#[derive(Debug, Clone, Copy)]
+pub(crate) enum Step {
+    Prepare,
+    Train,
+}
+
+/// The resources of a step, and the parts that its pods carry out.
+pub(crate) type OwnPods = (Resources, Vec<EnvVar>, Option<Placement>);
 
 /// A kind of object that is a run.
 pub(crate) trait Kind:
@@ -79,13 +89,18 @@ pub(crate) trait Kind:
         false
     }
 
-    /// The RunnerPool that a trainer names.
-    fn pool_of_trainer(&self) -> Option<&String> {
+    /// The RunnerPool that a step names.
+    fn pool_of(&self, _step: Step) -> Option<&String> {
         None
     }
 
-    /// If a trainer needs other pods than the other programs: its resources, and the parts that its pods carry out, which it removes.
-    fn take_for_trainer(&mut self) -> Option<(Resources, Vec<EnvVar>, Option<Placement>)> {
+    /// The RunnerPools that all steps name.
+    fn pools_of_steps(&self) -> Vec<&String> {
+        [Step::Prepare, Step::Train].into_iter().filter_map(|step| self.pool_of(step)).collect()
+    }
+
+    /// `None` if a step can run in the pods of the other programs. Removes the parts that its own carry out.
+    fn take_for(&mut self, _step: Step) -> Option<OwnPods> {
         None
     }
 }
@@ -219,7 +234,9 @@ impl Kind for Training {
         initial.games = Default::default();
         (self.spec.0.gate, self.spec.0.rating, self.spec.0.settings, self.spec.0.exact_settings) =
             Default::default();
-        for program in [&mut self.spec.0.play.program, &mut self.spec.0.train.program] {
+        let prepare = self.spec.0.prepare.as_mut().map(|prepare| &mut prepare.program);
+        let programs = [&mut self.spec.0.play.program, &mut self.spec.0.train.program];
+        for program in programs.into_iter().chain(prepare) {
             program.command = Default::default();
             program.env = Default::default();
         }
@@ -230,7 +247,7 @@ impl Kind for Training {
     }
 
     fn take_for_pods(&mut self) -> (Vec<EnvVar>, Option<Placement>) {
-        // All but the trainer share their pods.
+        // The players, the gate and the first model share their pods.
         let mut env = take_sourced(&mut self.spec.0.play.program.env);
         let of_gate = self.spec.0.gate.iter_mut().map(|gate| &mut gate.play.env);
         for variable in of_gate.chain([&mut self.spec.0.initial.env]).flat_map(take_sourced) {
@@ -245,8 +262,11 @@ impl Kind for Training {
         Some(self.spec.0.generations.map_or(limits::GENERATIONS_MAX.into(), i64::from))
     }
 
-    fn pool_of_trainer(&self) -> Option<&String> {
-        self.spec.0.train.runner_pool_name.as_ref()
+    fn pool_of(&self, step: Step) -> Option<&String> {
+        match step {
+            Step::Prepare => self.spec.0.prepare.as_ref()?.runner_pool_name.as_ref(),
+            Step::Train => self.spec.0.train.runner_pool_name.as_ref(),
+        }
     }
 
     fn fork(&self) -> Option<&Fork> {
@@ -257,12 +277,24 @@ impl Kind for Training {
         self.spec.0.delete_champion == Some(true)
     }
 
-    fn take_for_trainer(&mut self) -> Option<(Resources, Vec<EnvVar>, Option<Placement>)> {
-        let env = take_sourced(&mut self.spec.0.train.program.env);
-        let own = self.spec.0.train.resources.clone();
-        let placement = self.spec.0.train.placement.take();
-        (own.is_some() || !env.is_empty() || placement.is_some())
-            .then(|| (own.unwrap_or_else(|| self.spec.0.control.resources.clone()), env, placement))
+    fn take_for(&mut self, step: Step) -> Option<OwnPods> {
+        let spec = &mut self.spec.0;
+        let shared = &spec.control.resources;
+        let (program, own, placement, default) = match step {
+            Step::Prepare => {
+                let Prepare { program, resources, placement, .. } = spec.prepare.as_mut()?;
+                let without_gpu = Resources { gpu: None, gpu_memory: None, ..shared.clone() };
+                (program, resources, placement, without_gpu)
+            }
+            Step::Train => {
+                let Trainer { program, resources, placement, .. } = &mut spec.train;
+                (program, resources, placement, shared.clone())
+            }
+        };
+        let env = take_sourced(&mut program.env);
+        let placement = placement.take();
+        let differs = own.is_some() || default != *shared || !env.is_empty() || placement.is_some();
+        differs.then(|| (own.clone().unwrap_or(default), env, placement))
     }
 }
 

@@ -441,7 +441,7 @@ pub enum TrainingChange {
 pub enum TrainingStep {
     /// Adds the generation, which this model plays.
     Open(u32),
-    /// Submits a run, in the place of an earlier one of the same stage. A train run also records its inputs.
+    /// Submits a run, in the place of an earlier one of the same stage. A prepare or train run also records its inputs.
     Submit(Stage, Box<RunSpec>, Option<Lesson>),
     /// Runs the failed tasks of a Job again.
     Retry(Stage),

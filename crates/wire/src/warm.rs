@@ -6,7 +6,7 @@ use utoipa::{IntoParams, ToSchema};
 /// The part that a work item has in a Training.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct TrainingPart {
-    /// `init`, `play`, `train` or `match`.
+    /// `init`, `play`, `prepare`, `train` or `match`.
     pub role: String,
     /// Present if the Training's persistent programs stay between its runs. `GET /work/programs` tells for how long.
     #[serde(default, skip_serializing_if = "Option::is_none")]

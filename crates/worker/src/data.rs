@@ -105,7 +105,7 @@ pub(super) struct Outputs {
     /// Whether the cluster wants its matches, and its named outputs, after a failure too.
     #[serde(default)]
     after_failure: (bool, bool),
-    /// A trainer may reply that it needs more games, and write nothing.
+    /// A trainer and its `prepare` step may reply that it needs more games, and write nothing.
     #[serde(default)]
     is_of_trainer: bool,
 }
@@ -277,7 +277,10 @@ impl Outputs {
             variables: BTreeMap::new(),
             matching: None,
             after_failure,
-            is_of_trainer: item.training.as_ref().is_some_and(|part| part.role == "train"),
+            is_of_trainer: item
+                .training
+                .as_ref()
+                .is_some_and(|part| matches!(part.role.as_str(), "prepare" | "train")),
         }
     }
 

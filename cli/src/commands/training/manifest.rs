@@ -14,7 +14,8 @@ use crate::input::program::key_value;
 use crate::output::{self, Failure};
 
 /// The variables of all programs in a spec.
-const ENVIRONMENTS: [&str; 4] = ["/initial/env", "/play/env", "/gate/play/env", "/train/env"];
+const ENVIRONMENTS: [&str; 5] =
+    ["/initial/env", "/play/env", "/gate/play/env", "/prepare/env", "/train/env"];
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct ManifestFlags {
@@ -29,6 +30,9 @@ pub(crate) struct ManifestFlags {
     /// The RunnerPool of the trainer [default: --pool].
     #[arg(long, value_name = "NAME")]
     train_pool: Option<String>,
+    /// The RunnerPool of the step `prepare` [default: --pool].
+    #[arg(long, value_name = "NAME")]
+    prepare_pool: Option<String>,
     /// The namespace of the object.
     #[arg(short, long, value_name = "NAME")]
     pub(crate) namespace: Option<String>,
@@ -81,13 +85,22 @@ fn set(object: &mut Value, field: &str, value: Option<&String>) {
 impl ManifestFlags {
     fn choose_pods(&self, spec: &mut Value) -> Result<(), Failure> {
         let train_pool = self.train_pool.as_ref().or(self.pool.as_ref());
-        let pool_of = |pointer: &str| {
-            if pointer.starts_with("/train") { train_pool } else { self.pool.as_ref() }
+        let prepare_pool = self.prepare_pool.as_ref().or(self.pool.as_ref());
+        let pool_of = |pointer: &str| match pointer.split('/').nth(1) {
+            Some("train") => train_pool,
+            Some("prepare") => prepare_pool,
+            _ => self.pool.as_ref(),
         };
         set(spec, "image", self.image.as_ref());
         set(spec, "runnerPoolName", self.pool.as_ref());
         set(&mut spec["train"], "runnerPoolName", train_pool);
-        for (pointer, pool) in ["", "/train"].into_iter().filter_map(|it| Some((it, pool_of(it)?)))
+        if let Some(prepare) = spec.get_mut("prepare") {
+            set(prepare, "runnerPoolName", prepare_pool);
+        } else if self.prepare_pool.is_some() {
+            return Err(Failure::usage("--prepare-pool needs a Training with prepare".to_owned()));
+        }
+        for (pointer, pool) in
+            ["", "/prepare", "/train"].into_iter().filter_map(|it| Some((it, pool_of(it)?)))
         {
             let placement =
                 spec.pointer_mut(pointer).and_then(|it| it.as_object_mut()?.remove("placement"));

@@ -127,6 +127,7 @@ pub(super) fn root_of(spec: &TrainingSpec, file: &Path) -> Option<PathBuf> {
 /// Lets all programs use the Python of their image.
 pub(super) fn forget_interpreter(spec: &mut TrainingSpec) {
     let programs = spec.initial.program.iter_mut().chain([&mut spec.play, &mut spec.train]);
+    let programs = programs.chain(&mut spec.prepare);
     let runner = spec.gate.as_mut().and_then(|gate| gate.play.runner.as_mut());
     for argv in programs.map(|it| &mut it.argv).chain(runner.map(|it| &mut it.argv)) {
         if let Some(at) = argv.windows(2).position(|words| words[0] == INTERPRETER) {

@@ -213,3 +213,28 @@ fn a_trainer_with_resources_or_secrets_gets_pods_of_its_own() {
     });
     assert_eq!([secret.pool, secret.train_pool].map(|pool| pool.unwrap().spec.env.len()), [0, 1]);
 }
+
+#[test]
+fn prepare_takes_no_pod_with_a_gpu() {
+    let built = |gpu: Option<u32>, prepare: serde_json::Value| {
+        let mut training: ringrift_crds::Training =
+            object(include_str!("../../../../examples/hexzero/kubernetes.yaml"));
+        let resources = serde_json::json!({ "cpu": 2, "gpu": gpu });
+        training.spec.0.control.resources = serde_json::from_value(resources).unwrap();
+        training.spec.0.prepare = Some(serde_json::from_value(prepare).unwrap());
+        kube::core::cel::validate_cel(&training).expect("the rules hold");
+        build::build(training, Referenced::default(), &settings("")).unwrap()
+    };
+    let plain = serde_json::json!({ "command": ["shuffle"] });
+    assert_eq!(built(None, plain.clone()).submit.prepare_pool, None);
+
+    let own = built(Some(1), plain);
+    assert!(own.prepare_pool.is_some() && own.submit.prepare_pool != own.submit.pool);
+    let RunSpec::Training(spec) = own.submit.spec else { panic!("a Training") };
+    let resources = [spec.play.resources, spec.prepare.unwrap().resources];
+    assert_eq!(resources.map(|asked| (asked.cpu, asked.gpus)), [(2.0, 1.0), (2.0, 0.0)]);
+
+    let named =
+        built(Some(1), serde_json::json!({ "command": ["shuffle"], "runnerPoolName": "cpu" }));
+    assert!(named.prepare_pool.is_none() && named.submit.prepare_pool.unwrap().ends_with(":cpu"));
+}

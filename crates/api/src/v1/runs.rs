@@ -89,7 +89,17 @@ async fn register(
             .await?;
         isolation::admit_run(&requests, &submit).await?;
     }
-    let Submit { run_id, queue, owner, cluster_id, after, pool, train_pool, mut spec } = submit;
+    let Submit {
+        run_id,
+        queue,
+        owner,
+        cluster_id,
+        after,
+        pool,
+        train_pool,
+        prepare_pool,
+        mut spec,
+    } = submit;
     let run = convert::id("run_id", &run_id)?;
     let owner = owner.map(|owner| convert::id("owner", &owner)).transpose()?;
     if let Some(wanted) = cluster_id {
@@ -103,16 +113,24 @@ async fn register(
     }
     let after = after.iter().map(|id| convert::id("after", id)).collect::<Result<Vec<_>, _>>()?;
     let is_training = matches!(spec, WireSpec::Training(_));
-    if train_pool.is_some() && !is_training {
-        return Err(Failure::invalid("train_pool", "is for a Training only"));
+    for (field, own_pool) in [("train_pool", &train_pool), ("prepare_pool", &prepare_pool)] {
+        if own_pool.is_some() && !is_training {
+            return Err(Failure::invalid(field, "is for a Training only"));
+        }
     }
     if !after.is_empty() && (is_training || matches!(spec, WireSpec::Optimization(_))) {
         return Err(Failure::invalid("after", "is not for a Training or an Optimization"));
     }
     let book = books::index_in(&app, &mut spec).await?;
     isolation::grant(&requests, pool.as_deref(), Vec::from_iter(book)).await?;
-    let start =
-        LoopStart { id: run, queue: convert::id("queue", &queue)?, owner, pool, train_pool };
+    let start = LoopStart {
+        id: run,
+        queue: convert::id("queue", &queue)?,
+        owner,
+        pool,
+        train_pool,
+        prepare_pool,
+    };
     let command = match spec {
         WireSpec::Training(spec) => start.training(*spec)?,
         WireSpec::Optimization(spec) => start.optimization(*spec)?,

@@ -13,9 +13,10 @@ use crate::data::{BlobId, Catalog, DataChange};
 use crate::id::{QueueName, RunId};
 use crate::limits;
 use crate::optimization::Optimization;
+use crate::plan::training::prepared;
 use crate::run::Run;
 use crate::time::{Moment, Span};
-use crate::training::Training;
+use crate::training::{Stage, Training};
 
 /// The facts on which the searches of this module depend. While they stay equal, so do the results. A comparison skips all that
 /// two copies share, so its time does not grow with the unchanged blobs.
@@ -96,8 +97,9 @@ impl Frozen {
     pub fn live_blobs(&self) -> BTreeSet<BlobId> {
         let facts = &self.facts;
         let mut roots = self.result_blobs();
+        let spent = self.spent_inputs();
         for (id, run) in &facts.runs {
-            roots.extend(run.inputs());
+            roots.extend(run.inputs().filter(|input| spent.get(id) != Some(input)));
             // The spec names only the newest snapshot of the run's code.
             if let Some(record) = facts.provenance.records.get(id) {
                 roots.extend(record.code.iter().map(|code| code.snapshot));
@@ -141,12 +143,31 @@ impl Frozen {
         self.reachable_from(roots)
     }
 
+    /// The outputs of `prepare` steps that no trainer will read again, by the runs that name them. Each may be as large as a
+    /// window, so only the last one stays, and not those of all kept runs.
+    fn spent_inputs(&self) -> BTreeMap<RunId, BlobId> {
+        let mut spent = BTreeMap::new();
+        for training in self.facts.trainings.values() {
+            for (id, (generation, _)) in &training.children {
+                if *generation < training.settled
+                    && Stage::Prepare.is_of(id.as_str())
+                    && let Some(output) = self.facts.runs.get(id).and_then(|run| prepared(run))
+                {
+                    let runs = Stage::LEARNING.map(|stage| stage.run(&training.id, *generation));
+                    spent.extend(runs.into_iter().flatten().map(|run| (run, output)));
+                }
+            }
+        }
+        spent
+    }
+
     /// The products of all runs, the blobs that Trainings keep, and all recorded output files, without their parts.
     fn result_blobs(&self) -> Vec<BlobId> {
         let facts = &self.facts;
         let mut results = Vec::new();
-        for run in facts.runs.values() {
-            results.extend(run.products());
+        let spent = self.spent_inputs();
+        for (id, run) in &facts.runs {
+            results.extend(run.products().filter(|product| spent.get(id) != Some(product)));
         }
         for training in facts.trainings.values() {
             results.extend(training.blobs());

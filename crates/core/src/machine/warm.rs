@@ -73,7 +73,7 @@ impl Machine {
 
     /// The pools whose runners may keep such programs.
     pub fn warm_pools(&self) -> impl Iterator<Item = &str> {
-        let jobs = self.running_trainings().flat_map(|it| [&it.spec.play, &it.spec.train]);
+        let jobs = self.running_trainings().flat_map(|training| training.spec.programs());
         jobs.filter(|job| job.task.persistent)
             .filter_map(|job| pool::among(&job.needs.capabilities))
     }

@@ -10,6 +10,7 @@ mod fields;
 mod league;
 mod matches;
 mod parent;
+mod prepare;
 mod repair;
 mod results;
 mod review;
@@ -22,6 +23,7 @@ use alloc::format;
 use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
 
+pub(crate) use results::prepared;
 pub use syllabus::Syllabus;
 
 use super::child::{Child, Parent, Runs};
@@ -114,7 +116,7 @@ impl Planner<'_> {
             Ruling::Wait(sentence) | Ruling::Stuck(sentence) => Some(sentence),
             Ruling::Begin(generation, stage) => {
                 let run = stage.run(&self.training.id, generation)?;
-                if stage == Stage::Train
+                if stage == self.reader_of_window(generation)
                     && let Some(awaited) = self.awaited_replay(generation)
                 {
                     Some(format!(
@@ -481,7 +483,12 @@ impl Planner<'_> {
             (Stage::Replay, _) => {
                 self.play_job(stage, number, self.to_replay(generation), Vec::new())?
             }
-            (Stage::Train, _) => return self.syllabus(number).map(Move::Store),
+            (Stage::Train, _) if spec.prepare.is_some() => {
+                return self.train_on_prepared(number).map(|step| self.propose(number, step));
+            }
+            (Stage::Prepare | Stage::Train, _) => {
+                return self.syllabus(number, stage).map(Move::Store);
+            }
             (Stage::Gate | Stage::Rate(_) | Stage::Redo(_) | Stage::Baseline(_), _) => {
                 self.contest(stage, number)?
             }

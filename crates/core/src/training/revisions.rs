@@ -50,7 +50,7 @@ pub struct SpecUpdate {
 pub struct StageRevisions {
     /// Of its games, their checks and their replays.
     pub play: u32,
-    /// Of its model.
+    /// Of its model, and of the preparation of its input.
     pub train: u32,
     /// Of the test of that model.
     pub gate: u32,
@@ -98,7 +98,7 @@ impl Training {
         };
         match stage {
             Stage::Play | Stage::Replay | Stage::Check(_) => self.spec_at(own.play),
-            Stage::Init | Stage::Train => self.spec_at(own.train),
+            Stage::Init | Stage::Prepare | Stage::Train => self.spec_at(own.train),
             Stage::Gate => self.spec_at(own.gate),
             Stage::Rate(_) | Stage::Redo(_) | Stage::Baseline(_) => &self.spec,
         }
@@ -175,7 +175,7 @@ impl Training {
         let newest = self.revision();
         for number in first..self.next_generation() {
             let plays = self.has_run(Stage::Play, number);
-            let trains = self.has_run(Stage::Train, number);
+            let trains = Stage::LEARNING.into_iter().any(|stage| self.has_run(stage, number));
             let tests = self.has_run(Stage::Gate, number);
             let Some(generation) = self.generation_mut(number) else { continue };
             if !plays && generation.played.is_none() {
@@ -239,6 +239,7 @@ pub(crate) fn job_of(spec: &TrainingSpec, stage: Stage) -> Option<&JobSpec> {
     match (stage, &spec.initial) {
         (Stage::Init, Initial::Program(program)) => Some(program),
         (Stage::Play | Stage::Replay | Stage::Check(_), _) => Some(&spec.play),
+        (Stage::Prepare, _) => spec.prepare.as_deref(),
         (Stage::Train, _) => Some(&spec.train),
         (Stage::Init | Stage::Gate | Stage::Rate(_) | Stage::Redo(_) | Stage::Baseline(_), _) => {
             None

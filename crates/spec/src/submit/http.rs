@@ -37,6 +37,9 @@ pub struct Submit {
     /// Another pool for the trainer of a Training.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub train_pool: Option<String>,
+    /// Another pool for its `prepare` step.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub prepare_pool: Option<String>,
     /// Its kind and its spec.
     pub spec: RunSpec,
 }
@@ -53,6 +56,7 @@ impl Submit {
             after: Vec::new(),
             pool: None,
             train_pool: None,
+            prepare_pool: None,
             spec,
         }
     }

@@ -57,11 +57,22 @@ pub enum Stage {
     Redo(u32),
     /// Lets it play against this baseline, counted over all revisions.
     Baseline(u32),
+    /// Turns the window into the input of [`Self::Train`].
+    Prepare,
 }
 
 impl Stage {
     /// The last round of a [`Self::Check`].
     pub const CHECK_ROUNDS: u8 = 3;
+
+    /// The stages that lead from a window to a model. They have one revision, and begin again together.
+    pub const LEARNING: [Self; 2] = [Self::Prepare, Self::Train];
+
+    /// The one of those whose run has this id.
+    #[must_use]
+    pub fn of_learning(run: &str) -> Option<Self> {
+        Self::LEARNING.into_iter().find(|stage| stage.is_of(run))
+    }
 
     /// The id of its run, such as `hex.g7.play`; `None` if that would be too long.
     #[must_use]
@@ -70,6 +81,7 @@ impl Stage {
             Self::Init => "init",
             Self::Play => "play",
             Self::Replay => "replay",
+            Self::Prepare => "prepare",
             Self::Train => "train",
             Self::Gate => "gate",
             Self::Rate(against) => &format!("rate.g{against}"),
@@ -112,6 +124,7 @@ impl TrainingSpec {
             Stage::Rate(against) => 4 + u64::from(against),
             Stage::Redo(against) => 1 << 32 | u64::from(against),
             Stage::Baseline(number) => 2 << 32 | u64::from(number),
+            Stage::Prepare => 3 << 32,
         };
         let of_stage = Chance::of_part(self.seed, part).bits();
         let unused = 64 - self.seed_bits.unwrap_or(SEED_BITS_MAX).clamp(1, SEED_BITS_MAX);
@@ -136,7 +149,7 @@ impl TrainingSpec {
         variables: &[(&str, String)],
     ) -> JobSpec {
         let mut job = pattern.clone();
-        let plays = !matches!(stage, Stage::Init | Stage::Train);
+        let plays = !matches!(stage, Stage::Init | Stage::Prepare | Stage::Train);
         let is_uneven = plays && !self.games.is_multiple_of(self.games_per_shard);
         // The first column, the number of games, is needed only if the shards differ in it.
         let first_column = if is_uneven { 0 } else { 1 };

@@ -80,6 +80,9 @@ pub struct TrainingSpec {
     /// The games that a training reads.
     #[serde(default)]
     pub window: Window,
+    /// A program that gets the window in the trainer's place, such as a shuffle. Its output is the trainer's input.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub prepare: Option<Program>,
     /// The program that trains.
     pub train: Program,
     /// How much it trains, and from which model.

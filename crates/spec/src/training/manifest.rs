@@ -51,6 +51,11 @@ const POSITIONS_MAX: i64 = 1 << 40;
 #[schemars(transform = Rule::new("!has(self.play.stream) || !self.play.stream \
     || !has(self.league) && (!has(self.react) || !has(self.react.auditPpm) || self.react.auditPpm == 0)")
     .message("league and react.auditPpm must be left out with play.stream"))]
+#[schemars(transform = Rule::new("!has(self.prepare) || !has(self.runnerPoolName) || !has(self.prepare.resources) || has(self.prepare.runnerPoolName)")
+    .message("prepare.runnerPoolName must name the pool for prepare.resources, since runnerPoolName is set"))]
+#[schemars(transform = Rule::new("!has(self.prepare) || !has(self.runnerPoolName) && !has(self.prepare.runnerPoolName) \
+    || !has(self.prepare.placement) && (!has(self.prepare.env) || !self.prepare.env.exists(one, has(one.valueFrom)))")
+    .message("a pool decides about the placement and the valueFrom of prepare: leave those out, or runnerPoolName"))]
 pub struct TrainingSpec {
     /// All seeds of its programs and openings follow from it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -104,6 +109,9 @@ pub struct TrainingSpec {
     /// The replay buffer: the games that the trainer reads.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub window: Option<Window>,
+    /// A program that gets the window in the trainer's place, such as a shuffle. Its output is the trainer's input.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub prepare: Option<Prepare>,
     /// The program that trains.
     pub train: Trainer,
     /// How much it trains, and from which model.
@@ -335,6 +343,27 @@ pub struct Player {
     /// Whether it is persistent and plays on between its tasks. Each task hands in the games that have finished.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stream: Option<bool>,
+}
+
+/// The program that prepares the trainer's input. It has pods of its own if those of the other programs have a GPU, or if it
+/// has `resources`, `placement`, `runnerPoolName` or a variable with `valueFrom`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+#[schemars(!deny_unknown_fields)]
+pub struct Prepare {
+    /// The program.
+    #[serde(flatten)]
+    pub program: Program,
+    /// Resources that it reserves. By default they are those of the other programs, without a GPU.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub resources: Option<Resources>,
+    /// The nodes that may run it. By default they are those of the other programs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub placement: Option<Placement>,
+    /// A RunnerPool of this namespace that runs it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 40), regex(pattern = LABEL))]
+    pub runner_pool_name: Option<String>,
 }
 
 /// The program that trains. It has pods of its own if it has `resources`, `placement`, `runnerPoolName` or a variable with `valueFrom`.

@@ -119,6 +119,9 @@ pub struct TrainingSpec {
     /// Whether its player keeps games in flight between its tasks, and hands in those that have finished.
     #[serde(default, skip_serializing_if = "is_default")]
     pub streams: bool,
+    /// The program that turns the window into the trainer's input.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub prepare: Option<Box<JobSpec>>,
 }
 
 /// A generation of another Training.
@@ -300,8 +303,8 @@ impl TrainingSpec {
 
     /// Whether its persistent programs and its game runner stay from one run to the next.
     #[must_use]
-    pub const fn keeps_programs(&self) -> bool {
-        self.play.task.persistent || self.train.task.persistent
+    pub fn keeps_programs(&self) -> bool {
+        self.programs().any(|job| job.task.persistent)
     }
 
     /// Whether the process of a program stays between its steps, and only on the nodes that have run one.
@@ -319,9 +322,14 @@ impl TrainingSpec {
         job.task.persistent && !is_that_of_players && !loses_gpu_to_players
     }
 
-    /// The pools of pods that play and that train.
+    /// The programs of each generation: the player's first.
+    pub fn programs(&self) -> impl Iterator<Item = &JobSpec> {
+        [&self.play, &self.train].into_iter().chain(self.prepare.as_deref())
+    }
+
+    /// The pools of pods that run them.
     pub fn pools(&self) -> impl Iterator<Item = &str> {
-        [&self.play, &self.train].into_iter().filter_map(|job| pool::among(&job.needs.capabilities))
+        self.programs().filter_map(|job| pool::among(&job.needs.capabilities))
     }
 
     fn jobs(&self) -> impl Iterator<Item = (&'static str, &JobSpec)> {
@@ -329,7 +337,8 @@ impl TrainingSpec {
             Initial::Program(program) => Some(("initial.program", &**program)),
             Initial::Model(_) | Initial::Forked => None,
         };
-        initial.into_iter().chain([("play", &self.play), ("train", &self.train)])
+        let prepare = self.prepare.as_deref().map(|program| ("prepare", program));
+        initial.into_iter().chain([("play", &self.play), ("train", &self.train)]).chain(prepare)
     }
 
     /// The patterns of its runs, each with its field. The gate comes once more for each baseline.
@@ -551,6 +560,7 @@ impl TrainingSpec {
             archive,
             shares_gpus,
             streams,
+            prepare,
         } = self;
         let of_gate = |GateSpec { contestant: _, play: _, stop: _, mode }: &GateSpec| match mode {
             GateMode::Better => FORMAT_WITH_TRAINING,
@@ -584,6 +594,7 @@ impl TrainingSpec {
             since(FORMAT_12, *archive),
             since(FORMAT_12, *shares_gpus),
             since(FORMAT_12, *streams),
+            since(FORMAT_12, prepare.is_some()),
         ])
     }
 }

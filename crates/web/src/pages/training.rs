@@ -252,11 +252,9 @@ fn steps(status: &TrainingStatus) -> Vec<Step> {
         is_now: false,
         cell: Cell::default().more(if judged.is_empty() { "" } else { &promoted }),
     };
-    [("Play", Stage::Play), ("Train", Stage::Train), ("Test", Stage::Gate)]
-        .map(step)
-        .into_iter()
-        .chain([last])
-        .collect()
+    let prepare = step(("Prepare", Stage::Prepare));
+    let learning = if prepare.is_now { prepare } else { step(("Train", Stage::Train)) };
+    vec![step(("Play", Stage::Play)), learning, step(("Test", Stage::Gate)), last]
 }
 
 fn generation(it: &GenerationStatus, id: &str, kept: &[String]) -> [Cell; 8] {

@@ -27,6 +27,9 @@ pub struct TrainingUpdate {
     /// Another pool for the trainer; by default `pool`, if that is given.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub train_pool: Option<String>,
+    /// The same for the `prepare` step.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub prepare_pool: Option<String>,
 }
 
 /// Query of `GET /trainings/{training_id}/spec`.

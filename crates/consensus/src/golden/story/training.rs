@@ -54,6 +54,7 @@ fn start() -> TrainingChange {
         archive: false,
         shares_gpus: false,
         streams: false,
+        prepare: None,
         positions_to_begin: 0,
         positions_before: 0,
         candidate_state: None,
@@ -218,6 +219,44 @@ impl Story {
             TrainingChange::Step { version, generation: 1, step: TrainingStep::Release },
         );
         self.archived_training();
+        self.streamed_training();
+    }
+
+    /// All its commands need format 12.
+    fn streamed_training(&mut self) {
+        let TrainingChange::Start { queue, mut spec, owner } = start() else { panic!("a start") };
+        spec.play.task.persistent = true;
+        spec.streams = true;
+        spec.shares_gpus = true;
+        spec.prepare = Some(Box::new(spec.train.clone()));
+        spec.archive = true;
+        spec.initial = Initial::Model(blob(3));
+        self.steer("stream", TrainingChange::Start { queue, spec, owner });
+        let played = Played {
+            shards: [blob(1), blob(3)].into(),
+            players: [vec![0], vec![0, 1]].into(),
+            models: [0, 1].into(),
+            ..Played::default()
+        };
+        let lesson = Lesson {
+            parent: 0,
+            oldest: 1,
+            positions: 9,
+            manifest: blob(3),
+            begun: Moment(5),
+            skipped: 0,
+            is_cut: false,
+            lacks_state: None,
+            changes: None,
+            lost: 1,
+        };
+        for (version, step) in (0..).zip([
+            TrainingStep::Open(0),
+            TrainingStep::Close(played.into()),
+            TrainingStep::Submit(Stage::Prepare, Box::new(job()), Some(lesson)),
+        ]) {
+            self.steer("stream", TrainingChange::Step { version, generation: 1, step });
+        }
     }
 
     /// All its commands need format 12.

@@ -11,6 +11,7 @@ mod hangs;
 mod league;
 mod orders;
 mod placement;
+mod prepare;
 mod programs;
 mod reactions;
 mod removals;
@@ -86,6 +87,7 @@ fn spec(order: Order, generations: u32) -> TrainingSpec {
         archive: false,
         shares_gpus: false,
         streams: false,
+        prepare: None,
         positions_to_begin: 0,
         positions_before: 0,
         candidate_state: None,

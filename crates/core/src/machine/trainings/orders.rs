@@ -68,11 +68,13 @@ impl Machine {
                 2
             };
             stages.extend(
-                [Stage::Train, Stage::Play].into_iter().chain((1..=rounds).map(Stage::Check)),
+                [Stage::Prepare, Stage::Train, Stage::Play]
+                    .into_iter()
+                    .chain((1..=rounds).map(Stage::Check)),
             );
         }
         if by_hand.is_retrain {
-            stages.push(Stage::Train);
+            stages.extend(Stage::LEARNING);
         }
         for run in open.flat_map(|number| stages.iter().map(move |stage| stage.run(id, number))) {
             self.drop_stage(id, run)?;

@@ -17,7 +17,7 @@ pub(super) const STRAGGLER_FACTOR: u64 = 10;
 const STRAGGLER_TIME_MIN: Span = Span::seconds(60);
 /// Items of a run that are searched, oldest first.
 const ITEMS_SEARCHED_MAX: usize = 256;
-const STAGES: [Stage; 4] = [Stage::Init, Stage::Play, Stage::Train, Stage::Gate];
+const STAGES: [Stage; 5] = [Stage::Init, Stage::Play, Stage::Prepare, Stage::Train, Stage::Gate];
 
 fn running_time(item: &Item, now: Moment) -> Option<Span> {
     Some(now.since(item.state.lease()?.started?))
@@ -35,6 +35,11 @@ impl Machine {
             let of_others =
                 || self.runs_of(training).filter_map(|it| self.usual_time_of_pair(it, 1)).max();
             return self.usual_time_of_pair(run, 1).or_else(of_others);
+        }
+        if Stage::Prepare.is_of(run.id.as_str()) {
+            let earlier =
+                self.runs_of(training).filter(|other| Stage::Prepare.is_of(other.id.as_str()));
+            return earlier.filter_map(|other| Some(other.ledger.tasks.done.get(&0)?.took)).max();
         }
         let mut times = Vec::from_iter(
             run.ledger.tasks.done.values().take(ITEMS_SEARCHED_MAX).map(|it| it.took),
@@ -70,7 +75,8 @@ impl Machine {
         };
         run.failures_count > 0
             || self.oldest_items(run).any(has_failed)
-            || !Stage::Train.is_of(run.id.as_str()) && self.straggler(training, run, now).is_some()
+            || Stage::of_learning(run.id.as_str()).is_none()
+                && self.straggler(training, run, now).is_some()
     }
 
     /// Gives the newest timeouts to the runs of a Training. Replays of larger shards keep theirs.
@@ -86,7 +92,8 @@ impl Machine {
             let timeout = if run.spec.play().is_some() {
                 training.spec.gate.as_ref()?.play.timeout
             } else {
-                let mut stages = [Stage::Init, Stage::Train, Stage::Replay].into_iter();
+                let mut stages =
+                    [Stage::Init, Stage::Prepare, Stage::Train, Stage::Replay].into_iter();
                 let stage =
                     stages.find(|stage| stage.is_of(run.id.as_str())).unwrap_or(Stage::Play);
                 let own = training.spec_of(stage, training.children.get(&run.id)?.0);

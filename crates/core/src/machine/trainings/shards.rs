@@ -189,7 +189,9 @@ impl Machine {
             && (lesson.oldest..=reader).contains(&number)
         {
             self.generation(id, reader)?.lesson = None;
-            self.drop_stage(id, Stage::Train.run(id, reader))?;
+            for stage in Stage::LEARNING {
+                self.drop_stage(id, stage.run(id, reader))?;
+            }
         }
         Ok(())
     }

@@ -194,8 +194,13 @@ impl Machine {
             self.grant_to_run(id, lesson.changes);
             let details = spec.program().env.get("RINGRIFT_WINDOW_INFO");
             self.grant_to_run(id, details.and_then(|word| BlobId::all_in(word).next()));
-            self.tell_news(id, number, TrainingNews::Began(lesson.manifest));
-            self.report_missing_state(id, number, lesson)?;
+            if stage == Stage::Prepare {
+                // It waits for an input that is lost or outdated.
+                self.drop_stage(id, Stage::Train.run(id, number))?;
+            } else {
+                self.tell_news(id, number, TrainingNews::Began(lesson.manifest));
+                self.report_missing_state(id, number, lesson)?;
+            }
         }
         self.apply_timeouts(id);
         Ok(())

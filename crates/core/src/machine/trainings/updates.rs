@@ -132,6 +132,7 @@ impl Machine {
             Stage::Play | Stage::Check(_) => {
                 (1..=Stage::CHECK_ROUNDS).map(Stage::Check).chain([Stage::Play]).collect()
             }
+            Stage::Prepare | Stage::Train => Stage::LEARNING.into(),
             _ => vec![stage],
         };
         stages.into_iter().try_for_each(|it| self.drop_stage(id, it.run(id, number)))?;

@@ -52,6 +52,7 @@ impl Machine {
         let id = &training.id;
         let (task, role) = match run.spec.play() {
             Some(_) => (format!("pair {index} of {} ({})", run.id, item.id), "gate"),
+            None if Stage::Prepare.is_of(run.id.as_str()) => (run.id.to_string(), "prepare"),
             None if Stage::Train.is_of(run.id.as_str()) => (run.id.to_string(), "train"),
             None => (format!("{}/{index}", run.id), "play"),
         };

@@ -28,13 +28,17 @@ impl TrainerStart {
 impl Planner<'_> {
     /// Leads to the model of a generation. A lost state is waited for, and then the training begins anew without it.
     pub(super) fn train(&self, number: u32) -> Ruling {
+        if let Some(ruling) = self.prepare(number) {
+            return ruling;
+        }
         let ruling = self.model(number, Stage::Train);
         let is_decided = matches!(ruling, Ruling::Record(..) | Ruling::Go(..));
         if is_decided || self.runs.refusal.is_some() {
             return ruling;
         }
         let Some((model, state)) = self.lost_state(number) else {
-            let is_in_vain = self.misses_shards(number, Stage::Train);
+            let is_in_vain = self.reader_of_window(number) == Stage::Train
+                && self.misses_shards(number, Stage::Train);
             return if is_in_vain { Ruling::Begin(number, Stage::Train) } else { ruling };
         };
         let left = self.training_due().after(limits::TRAINER_STATE_WAIT).since(self.runs.now);
@@ -69,7 +73,12 @@ impl Planner<'_> {
     /// The time since which the next training could run.
     fn training_due(&self) -> Moment {
         let settled = self.training.settled;
-        let stages = [(Stage::Train, settled), (Stage::Gate, settled), (Stage::Play, settled + 1)];
+        let stages = [
+            (Stage::Train, settled),
+            (Stage::Gate, settled),
+            (Stage::Play, settled + 1),
+            (Stage::Prepare, settled + 1),
+        ];
         let ends =
             stages.into_iter().filter_map(|(stage, number)| self.run_of(stage, number)?.ended);
         let crowned = self.training.reigns.last().map(|reign| reign.since);

@@ -107,7 +107,12 @@ pub(super) fn replayed(run: &Run) -> Option<Vec<(u32, BlobId)>> {
     Some(shards(run)?.into_iter().map(|(index, shard)| (index, shard.output)).collect())
 }
 
-/// Whether a trainer has replied that it needs more games.
+/// The output of a `prepare` step.
+pub(crate) fn prepared(run: &Run) -> Option<BlobId> {
+    Some(tasks(run)?.pop_first()?.1.output)
+}
+
+/// Whether a trainer or its `prepare` step has replied that it needs more games.
 pub(super) fn is_too_early(run: &Run) -> bool {
     let mut results =
         run.ledger.tasks.done.values().filter_map(|end| ResultFields::read(&end.text));

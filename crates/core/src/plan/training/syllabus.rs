@@ -10,6 +10,7 @@ use super::window::{WindowExtent, first_unlearnt};
 use super::{Planner, StepInputs, results};
 use crate::command::FORMAT_12;
 use crate::data::{BlobId, DataWord};
+use crate::run::JobSpec;
 use crate::time::Moment;
 use crate::training::{
     Initial, Lesson, Stage, Training, TrainingChange, TrainingStep, UNCHANGED, decimal, model_names,
@@ -25,6 +26,8 @@ pub struct Syllabus {
     /// The manifest before it, if only the changes from that one should be kept for good.
     pub base: Option<BlobId>,
     generation: u32,
+    /// The stage that reads the window.
+    stage: Stage,
     start: TrainerStart,
     window: WindowExtent,
     begun: Moment,
@@ -43,27 +46,23 @@ impl Syllabus {
         details: BlobId,
         changes: Option<BlobId>,
     ) -> TrainingChange {
-        let Self { generation, start, window, begun, samples, lost, .. } = *self;
-        let TrainerStart { parent, model, state, lacks_state } = start;
+        let Self { generation, stage, start, window, begun, samples, lost, .. } = *self;
+        let TrainerStart { parent, lacks_state, .. } = start;
         let WindowExtent { oldest, skipped, positions, is_cut } = window;
-        let mut variables = Vec::from([
-            ("MODEL", DataWord::Input(model).to_string()),
+        let games = [
             ("WINDOW", DataWord::List(manifest).to_string()),
             ("WINDOW_INFO", DataWord::Input(details).to_string()),
-            ("SAMPLES", samples.to_string()),
-            ("TOTAL_POSITIONS", training.total_positions(generation).to_string()),
-        ]);
-        let spec = training.spec_of(Stage::Train, generation);
-        if spec.has_state {
-            variables.push(("STATE_OUT", DataWord::Output(results::STATE.into()).to_string()));
-            variables.extend(state.map(|state| ("STATE", DataWord::Input(state).to_string())));
-        }
-        if spec.react.has_reviews() {
-            variables.push(("RATE_FACTOR", decimal(training.last_review().1.rate_milli)));
-        }
-        let job = spec.job(&spec.train, Stage::Train, generation, 0..1, &variables);
+        ];
+        let spec = training.spec_of(stage, generation);
+        let job = match &spec.prepare {
+            Some(prepare) => {
+                let variables = [games, amounts(training, generation, samples)].concat();
+                spec.job(prepare, stage, generation, 0..1, &variables)
+            }
+            None => trainer_job(training, generation, start, samples, &games),
+        };
         let step = TrainingStep::Submit(
-            Stage::Train,
+            stage,
             Box::new(super::preferring(job, self.preferences.clone())),
             Some(Lesson {
                 parent,
@@ -80,6 +79,33 @@ impl Syllabus {
         );
         TrainingChange::Step { version: training.version, generation, step }
     }
+}
+
+/// The variables that say how much there is to learn.
+fn amounts(training: &Training, generation: u32, samples: u64) -> [(&'static str, String); 2] {
+    let total = training.total_positions(generation);
+    [("SAMPLES", samples.to_string()), ("TOTAL_POSITIONS", total.to_string())]
+}
+
+/// The Job of a trainer, which finds its games by these variables.
+pub(super) fn trainer_job(
+    training: &Training,
+    generation: u32,
+    TrainerStart { model, state, .. }: TrainerStart,
+    samples: u64,
+    games: &[(&'static str, String)],
+) -> JobSpec {
+    let mut variables = [games, &amounts(training, generation, samples)].concat();
+    variables.push(("MODEL", DataWord::Input(model).to_string()));
+    let spec = training.spec_of(Stage::Train, generation);
+    if spec.has_state {
+        variables.push(("STATE_OUT", DataWord::Output(results::STATE.into()).to_string()));
+        variables.extend(state.map(|state| ("STATE", DataWord::Input(state).to_string())));
+    }
+    if spec.react.has_reviews() {
+        variables.push(("RATE_FACTOR", decimal(training.last_review().1.rate_milli)));
+    }
+    spec.job(&spec.train, Stage::Train, generation, 0..1, &variables)
 }
 
 impl Planner<'_> {
@@ -121,38 +147,46 @@ impl Planner<'_> {
     }
 
     /// The window and the parent of a model; `None` while a lost shard of the window is played again.
-    pub(super) fn syllabus(&self, number: u32) -> Option<Syllabus> {
-        let spec = self.training.spec_of(Stage::Train, number);
-        let first_new = first_unlearnt(self.training.learnt());
+    pub(super) fn syllabus(&self, number: u32, stage: Stage) -> Option<Syllabus> {
+        let spec = self.training.spec_of(stage, number);
         if self.awaited_replay(number).is_some() {
             return None;
         }
         let window = self.window(number, spec);
         let [manifest, details] = self.list(window, number)?;
-        let pace =
-            spec.react.pace.map_or(UNCHANGED, |_| self.training.last_review().1.pace.reuse_milli());
-        let reuse = u64::from(spec.reuse_milli) * u64::from(pace);
-        let first = self.retrained().map_or(first_new, first_unlearnt).max(window.oldest);
-        // A forked model has learnt the games that came with it.
-        let new = self
-            .training
-            .positions_between(first.max((spec.initial == Initial::Forked).into()), number);
-        let samples = new.saturating_mul(reuse / u64::from(UNCHANGED)).div_ceil(UNCHANGED.into());
         let start = self.trainer_start(spec)?;
         let mut inputs = self.shards_by_generation(window, number);
-        inputs.entry(start.parent).or_default().extend(start.blobs());
+        if stage == Stage::Train {
+            inputs.entry(start.parent).or_default().extend(start.blobs());
+        }
         Some(Syllabus {
-            preferences: (self.placement)(Stage::Train, number, &inputs),
+            preferences: (self.placement)(stage, number, &inputs),
             manifest,
             details,
             base: self.base_of_lineage(number, window),
             generation: number,
+            stage,
             start,
             window,
             begun: self.runs.now,
-            samples,
+            samples: self.samples(number, window.oldest),
             lost: self.lost_for_good(window.oldest, number),
         })
+    }
+
+    /// The samples to train with a window that begins at the generation `oldest`.
+    pub(super) fn samples(&self, number: u32, oldest: u32) -> u64 {
+        let spec = self.training.spec_of(Stage::Train, number);
+        let first_new = first_unlearnt(self.training.learnt());
+        let pace =
+            spec.react.pace.map_or(UNCHANGED, |_| self.training.last_review().1.pace.reuse_milli());
+        let reuse = u64::from(spec.reuse_milli) * u64::from(pace);
+        let first = self.retrained().map_or(first_new, first_unlearnt).max(oldest);
+        // A forked model has learnt the games that came with it.
+        let new = self
+            .training
+            .positions_between(first.max((spec.initial == Initial::Forked).into()), number);
+        new.saturating_mul(reuse / u64::from(UNCHANGED)).div_ceil(UNCHANGED.into())
     }
 
     fn shards_by_generation(&self, window: WindowExtent, newest: u32) -> StepInputs {

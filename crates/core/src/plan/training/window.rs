@@ -93,7 +93,9 @@ impl Planner<'_> {
         // A training that has begun keeps its games.
         for (number, generation) in training.numbered().skip(training.settled as usize) {
             if let Some(lesson) = generation.lesson
-                && self.run_of(Stage::Train, number).is_some_and(|run| run.ended.is_none())
+                && Stage::LEARNING
+                    .into_iter()
+                    .any(|stage| self.run_of(stage, number).is_some_and(|run| run.ended.is_none()))
             {
                 oldest = oldest.min(lesson.oldest);
             }

@@ -27,14 +27,20 @@ pub struct LoopStart {
     pub owner: Option<Owner>,
     pub pool: Option<String>,
     pub train_pool: Option<String>,
+    pub prepare_pool: Option<String>,
 }
 
 impl LoopStart {
     pub fn training(self, spec: TrainingSpec) -> Result<Command, Failure> {
-        let Self { id, queue, owner, pool, train_pool } = self;
+        let Self { id, queue, owner, pool, train_pool, prepare_pool } = self;
         let mut spec = training::spec(&id, spec)
             .map_err(|it| it.rename(|field| format!("spec.training.{field}")))?;
-        training::put_into_pools(&mut spec, pool.as_deref(), train_pool.as_deref())?;
+        training::put_into_pools(
+            &mut spec,
+            pool.as_deref(),
+            train_pool.as_deref(),
+            prepare_pool.as_deref(),
+        )?;
         Ok(Command::ChangeTraining {
             training: id,
             change: TrainingChange::Start { queue, spec: Box::new(spec), owner },
@@ -42,7 +48,7 @@ impl LoopStart {
     }
 
     pub fn optimization(self, spec: OptimizationSpec) -> Result<Command, Failure> {
-        let Self { id, queue, owner, pool, train_pool: _ } = self;
+        let Self { id, queue, owner, pool, train_pool: _, prepare_pool: _ } = self;
         let mut spec = optimization::spec(&id, spec)
             .map_err(|it| it.rename(|field| format!("spec.optimization.{field}")))?;
         spec.play.capabilities.extend(pool.as_deref().map(need_of_pool).transpose()?);
@@ -123,7 +129,7 @@ pub fn status<'a>(
     status.left_out.dedup();
     status.declined = active.iter().find_map(|run| run.declined.clone());
     // The players may go on for long while the trainer has no pod, or loses it.
-    let trainer = active.iter().find(|run| Stage::Train.is_of(&run.run_id));
+    let trainer = active.iter().find(|run| Stage::of_learning(&run.run_id).is_some());
     let stands = |run: &&RunStatus| run.standstill().is_some();
     status.pool = trainer.and_then(|run| run.pool.clone()).or(status.pool);
     let mut stalled = trainer.filter(stands);

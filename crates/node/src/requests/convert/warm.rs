@@ -38,6 +38,7 @@ pub(super) fn reuse_key(machine: &Machine, item: &Item) -> Option<String> {
 fn role(run: &Run) -> &'static str {
     match run.spec {
         RunSpec::Job(_) if Stage::Init.is_of(run.id.as_str()) => "init",
+        RunSpec::Job(_) if Stage::Prepare.is_of(run.id.as_str()) => "prepare",
         RunSpec::Job(_) if Stage::Train.is_of(run.id.as_str()) => "train",
         RunSpec::Job(_) => "play",
         RunSpec::Gauntlet(_) | RunSpec::Tournament(_) => "match",

@@ -34,7 +34,7 @@ pub fn training_object(
     if read != wanted {
         let field = in_resource("Training", &difference(&json!(wanted), &json!(read)).join("."));
         let problem = if field.contains("labels") {
-            "must agree with the labels of play, since all programs but the trainer share their pods"
+            "must agree with the labels of play, since the first model and the gate share their pods"
         } else {
             "cannot be set in a resource"
         };

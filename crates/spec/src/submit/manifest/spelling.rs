@@ -38,6 +38,7 @@ const MOVED_IN_OTHERS: &[(&str, &str)] = &[
     ("play.resources", "resources"),
     ("play.rules", "play"),
     ("play.window", "parallelism"),
+    ("prepare.labels", "prepare.placement.nodeLabels"),
     ("train.labels", "train.placement.nodeLabels"),
 ];
 /// The keys inside these fields are the user's own.

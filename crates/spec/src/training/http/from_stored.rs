@@ -55,6 +55,7 @@ pub fn spec(spec: &TrainingSpec) -> http::TrainingSpec {
         archive,
         shares_gpus,
         streams,
+        ref prepare,
     } = *spec;
     let shared = &play.task;
     let priority = play.priority;
@@ -85,6 +86,7 @@ pub fn spec(spec: &TrainingSpec) -> http::TrainingSpec {
         },
         play: http::Program { stream: streams, ..program(play) },
         window,
+        prepare: prepare.as_deref().map(program),
         train: http::Program { state: has_state, ..program(train) },
         learning: http::Learning {
             reuse_milli,

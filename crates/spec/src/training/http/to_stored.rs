@@ -50,6 +50,7 @@ pub fn spec(
         generation: http::GenerationSize { games, games_per_shard },
         play,
         window,
+        prepare,
         train,
         learning: http::Learning { reuse_milli, restart_after, on_divergence, positions_min },
         gate,
@@ -76,6 +77,9 @@ pub fn spec(
         games_per_shard: games_per_shard.unwrap_or((games / SHARDS_DEFAULT).max(1)),
         scales_shards: games_per_shard.is_none(),
         window,
+        prepare: prepare
+            .map(|program| job("prepare", &program, urgent).map(Box::new))
+            .transpose()?,
         train: job("train", &train, urgent)?,
         has_state: train.state,
         reuse_milli,
@@ -177,7 +181,9 @@ fn baseline(http::RatingBaseline { name, argv, options, limit }: http::RatingBas
 /// The path of a field in the request, which has the shared fields of all programs at its top.
 fn as_given(path: &str) -> String {
     let shared = ["cwd", "upload", "setup", "output", "grace_seconds", "priority"];
-    let inner = ["initial.program.", "play.", "train."].iter().find_map(|it| path.strip_prefix(it));
+    let inner = ["initial.program.", "play.", "prepare.", "train."]
+        .iter()
+        .find_map(|it| path.strip_prefix(it));
     inner.filter(|inner| shared.iter().any(|it| inner.starts_with(it))).unwrap_or(path).to_owned()
 }
 

@@ -2,8 +2,8 @@
 
 use super::{
     Fork, Gate, GateMode, Generation, Initial, League, Learning, OnDivergence, Order, Pace,
-    Plateau, Player, Program, Rating, RatingBaseline, React, Rollback, Trainer, TrainingSpec, When,
-    Window,
+    Plateau, Player, Prepare, Program, Rating, RatingBaseline, React, Rollback, Trainer,
+    TrainingSpec, When, Window,
 };
 use crate::control::Control;
 use crate::job::manifest::Placement;
@@ -34,6 +34,7 @@ impl TrainingSpec {
             generation: http::GenerationSize { games, games_per_shard },
             play,
             window,
+            prepare,
             train,
             learning,
             gate,
@@ -64,6 +65,12 @@ impl TrainingSpec {
             generation: Generation { games, games_per_shard },
             play: Player { stream: play.stream.then_some(true), program: play.into() },
             window: Some(window.into()),
+            prepare: prepare.map(|program| Prepare {
+                resources: Some(program.resources.into()),
+                placement: Some(Placement { node_labels: program.labels.clone() }),
+                runner_pool_name: None,
+                program: program.into(),
+            }),
             train: Trainer {
                 state: Some(train.state),
                 resources: Some(train.resources.into()),

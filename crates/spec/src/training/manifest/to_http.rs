@@ -4,14 +4,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{
     Fork, Gate, GateMode, Generation, Initial, League, Learning, OnDivergence, Order, Pace,
-    Plateau, Player, Program, Rating, RatingBaseline, React, Rollback, Trainer, TrainingSpec, When,
-    Window,
+    Plateau, Player, Prepare, Program, Rating, RatingBaseline, React, Rollback, Trainer,
+    TrainingSpec, When, Window,
 };
+use crate::job::manifest::Placement;
 use crate::manifest::{Converted, ManifestError, Target, convert_list, inside};
 use crate::play::manifest::rules::join_options;
 use crate::play::manifest::{self as play, Limit};
 use crate::program::manifest::{EnvVar, Workspace};
 use crate::resources::http::Resources;
+use crate::resources::manifest;
 use crate::training::http;
 
 /// The needs of a program.
@@ -21,7 +23,7 @@ struct Needs {
 }
 
 impl TrainingSpec {
-    /// `resources` are those of all programs, unless the trainer has its own.
+    /// `resources` are those of all programs, unless `prepare` or the trainer has its own.
     pub(crate) fn into_http(self, target: Target) -> Converted<http::TrainingSpec> {
         let Self {
             seed,
@@ -39,6 +41,7 @@ impl TrainingSpec {
             generation: Generation { games, games_per_shard },
             play,
             window,
+            prepare,
             train,
             learning,
             gate,
@@ -60,6 +63,7 @@ impl TrainingSpec {
             &Needs { resources, labels: placement.map(|it| it.node_labels).unwrap_or_default() };
         let (on_disconnect, grace_seconds) = interruption.into_http();
         let when = when.filter(|it| *it != When::default()).map(When::into_http);
+        let prepare = prepare.map(|prepare| prepare.into_http(needs, target));
         let gate = gate.map(|it| it.into_http(priority, needs));
         Ok(http::TrainingSpec {
             seed: seed.unwrap_or(0),
@@ -84,6 +88,7 @@ impl TrainingSpec {
             generation: http::GenerationSize { games, games_per_shard },
             play: play.into_http(needs).map_err(inside("play"))?,
             window: window.map(Window::into_http).unwrap_or_default(),
+            prepare: prepare.transpose().map_err(inside("prepare"))?,
             train: train.into_http(needs, target).map_err(inside("train"))?,
             learning: learning.map(Learning::into_http).unwrap_or_default(),
             gate: gate.transpose().map_err(inside("gate"))?,
@@ -186,16 +191,39 @@ impl Player {
     }
 }
 
+impl Needs {
+    /// Those of a program that may have its own.
+    fn replaced(
+        &self,
+        resources: Option<manifest::Resources>,
+        placement: Option<Placement>,
+    ) -> Converted<Self> {
+        let labels = placement.map_or_else(|| self.labels.clone(), |own| own.node_labels);
+        let resources = resources
+            .map_or(Ok(self.resources), |own| own.into_http().map_err(inside("resources")))?;
+        Ok(Self { resources, labels })
+    }
+}
+
+impl Prepare {
+    fn into_http(self, shared: &Needs, target: Target) -> Converted<http::Program> {
+        let Self { program, resources, placement, runner_pool_name } = self;
+        target.needs_controller("runnerPoolName", runner_pool_name.is_some())?;
+        let without_gpu = Needs {
+            resources: Resources { gpus: 0.0, gpu_memory_mib: 0, ..shared.resources },
+            labels: shared.labels.clone(),
+        };
+        program.into_http(&without_gpu.replaced(resources, placement)?)
+    }
+}
+
 impl Trainer {
     fn into_http(self, shared: &Needs, target: Target) -> Converted<http::Program> {
         let Self { program, state, resources, placement, runner_pool_name } = self;
-        let labels = placement.map_or_else(|| shared.labels.clone(), |it| it.node_labels);
         target.needs_controller("runnerPoolName", runner_pool_name.is_some())?;
-        let resources = resources
-            .map_or(Ok(shared.resources), |it| it.into_http().map_err(inside("resources")))?;
         Ok(http::Program {
             state: state.unwrap_or_default(),
-            ..program.into_http(&Needs { resources, labels })?
+            ..program.into_http(&shared.replaced(resources, placement)?)?
         })
     }
 }

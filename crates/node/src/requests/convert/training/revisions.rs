@@ -35,9 +35,10 @@ fn document(spec: &TrainingSpec) -> Value {
     document
 }
 
-/// The pools of the players and of the trainer.
-fn pools(spec: &TrainingSpec) -> [Option<&str>; 2] {
-    [&spec.play, &spec.train].map(|job| pool::among(&job.needs.capabilities))
+/// The pools of the players, of the trainer and of `prepare`.
+fn pools(spec: &TrainingSpec) -> [Option<&str>; 3] {
+    [Some(&spec.play), Some(&spec.train), spec.prepare.as_deref()]
+        .map(|job| pool::among(&job?.needs.capabilities))
 }
 
 pub(super) fn update(
@@ -45,13 +46,14 @@ pub(super) fn update(
     update: wire::TrainingUpdate,
     by: Option<CallerName>,
 ) -> Result<TrainingChange, Failure> {
-    let wire::TrainingUpdate { spec: whole, patch, pool, train_pool } = update;
-    let [old_pool, old_train_pool] = pools(&training.spec);
+    let wire::TrainingUpdate { spec: whole, patch, pool, train_pool, prepare_pool } = update;
+    let [old_pool, old_train_pool, old_prepare_pool] = pools(&training.spec);
     let train_pool = train_pool.as_deref().or(pool.as_deref()).or(old_train_pool);
+    let prepare_pool = prepare_pool.as_deref().or(pool.as_deref()).or(old_prepare_pool);
     let convert = |mut given: wire::TrainingSpec| {
         given.initial = initial(training, given.initial)?;
         let mut converted = spec(&training.id, given)?;
-        put_into_pools(&mut converted, pool.as_deref().or(old_pool), train_pool)?;
+        put_into_pools(&mut converted, pool.as_deref().or(old_pool), train_pool, prepare_pool)?;
         Ok::<_, Failure>(converted)
     };
     let old = training.declared.as_deref().unwrap_or(&training.spec);
@@ -153,7 +155,8 @@ fn changes(prefix: &str, old: &Value, new: &Value) -> Vec<FieldChange> {
 pub(super) fn history(training: &Training) -> Vec<wire::RevisionStatus> {
     let shown = |spec: &TrainingSpec| {
         let mut document = document(spec);
-        [document["pool"], document["train_pool"]] = pools(spec).map(Value::from);
+        [document["pool"], document["train_pool"], document["prepare_pool"]] =
+            pools(spec).map(Value::from);
         document
     };
     let mut history = Vec::new();
