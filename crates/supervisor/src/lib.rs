@@ -155,6 +155,8 @@ pub struct Task {
     pub reply: Option<Vec<u8>>,
     /// The time since boot at which the program is killed with its processes.
     pub until: Duration,
+    /// Whether the program works on after its reply. The log then takes its output until the next task.
+    pub works_on: bool,
     /// The file for the output. It is made with the first output, and replaces an older one.
     pub log: PathBuf,
     /// Stands in the log behind the number of bytes that are left out there.

@@ -314,6 +314,7 @@ impl Supervisor {
             take(&mut task.hidden),
             task.echo.take(),
         );
+        self.output.outlasts_reply = task.works_on;
         self.output.add_notice(&task.notice);
         self.alarm.set(task.until)
     }
@@ -493,7 +494,9 @@ impl Supervisor {
         let Some(running) = &mut self.running else { return Ok(()) };
         if let Some(reply) = running.streams.take_reply() {
             running.streams.pass_before_reply(&mut self.output);
-            self.output.finish();
+            if !self.output.outlasts_reply {
+                self.output.finish();
+            }
             running.reply = Some(reply);
         }
         if !self.holds_outcome(agent)

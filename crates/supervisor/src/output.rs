@@ -32,6 +32,8 @@ const STACK_BYTES: usize = 64 * 1024;
 pub(crate) struct Output {
     pub(crate) stdout: Tail,
     pub(crate) stderr: Tail,
+    /// Whether the log stays open after a reply, until the next task or the program's end.
+    pub(crate) outlasts_reply: bool,
     log: PathBuf,
     cut_text: String,
     hidden: Vec<String>,
@@ -75,6 +77,7 @@ impl Output {
         Self {
             stdout,
             stderr,
+            outlasts_reply: false,
             log,
             cut_text,
             hidden: Vec::new(),
@@ -94,6 +97,9 @@ impl Output {
         hidden: Vec<String>,
         echo: Option<Echo>,
     ) {
+        if self.outlasts_reply {
+            self.finish();
+        }
         let writer = self.writer.take();
         *self = Self { log, cut_text, hidden, echo, writer, ..Self::new() };
     }
@@ -169,6 +175,7 @@ impl Output {
 
     /// Writes the end of the log. [`Self::is_written`] tells when it is done.
     pub(crate) fn finish(&mut self) {
+        self.outlasts_reply = false;
         if self.written == 0 {
             return;
         }

@@ -75,6 +75,7 @@ pub(crate) fn start(program: Program, settings: &mut ProcessSettings) -> io::Res
     let Task {
         input,
         reply,
+        works_on: _,
         until: _,
         log: _,
         cut: _,

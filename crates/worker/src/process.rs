@@ -206,6 +206,7 @@ impl Attempt {
         Task {
             input: self.stdin.clone(),
             reply: self.reply.clone(),
+            works_on: self.streams(),
             until: deadline.min(self.over_at()),
             log: self.log.clone(),
             cut: CUT.to_owned(),

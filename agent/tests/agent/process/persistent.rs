@@ -350,3 +350,21 @@ async fn a_streaming_player_plays_on_only_while_a_task_is_on_its_way() {
     bench.supervisors.yield_slots(0, None).await;
     assert!(!is_there(player), "a paused player can be ended");
 }
+
+#[tokio::test]
+async fn the_output_of_a_streaming_player_after_its_reply_is_in_that_tasks_log() {
+    let bench = Bench::new();
+    let script = SERVES
+        .replace("\ndone", "\n  until [ -e go ]; do sleep 0.01; done; echo after $id >&2\ndone");
+    let task = |id| {
+        let residency = Residency::of(TrainingPart { streams: true, ..part("play") });
+        Attempt { residency: Some(residency), ..bench.task(id, &script) }
+    };
+    done(&task("w1")).await;
+    std::fs::write(bench.at("go"), "").unwrap();
+    let log = |id| std::fs::read_to_string(bench.at(&format!("{id}.log"))).unwrap();
+    wait_until(|| log("w1") == "at w1\nafter w1\n").await;
+    done(&task("w2")).await;
+    wait_until(|| log("w2").contains("after w2")).await;
+    assert_eq!(log("w1"), "at w1\nafter w1\n");
+}
