@@ -93,8 +93,10 @@ impl<'a> From<&'a mut Play> for ProgramFields<'a> {
 
 impl<'a> From<&'a mut TrainingSpec> for ProgramFields<'a> {
     fn from(spec: &'a mut TrainingSpec) -> Self {
-        let TrainingSpec { cwd, upload, setup, output, initial, play, train, gate, .. } = spec;
-        let programs = initial.program.iter_mut().chain([play, train]);
+        let TrainingSpec {
+            cwd, upload, setup, output, initial, play, prepare, train, gate, ..
+        } = spec;
+        let programs = initial.program.iter_mut().chain([play, train]).chain(prepare);
         let mut env_and_labels =
             Vec::from_iter(gate.as_mut().map(|it| [&mut it.play.env, &mut it.play.labels]));
         env_and_labels.extend(programs.map(|it| [&mut it.env, &mut it.labels]));
