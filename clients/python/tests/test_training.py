@@ -14,6 +14,7 @@ from ringrift.spec import fresh_id
 
 from .test_executor import wait_until
 from .test_loop import WithFile
+from .test_stream import STREAM
 
 SECONDS_MAX = 180
 
@@ -71,6 +72,16 @@ class Trainings(WithFile):
 
         body = "return [random.seed(seed) or match(seats, step) for seats, seed in zip(games, step.seeds)]"
         self.assertEqual(gate(), gate(("@loop.match", f"@loop.match(batch=14)\ndef many(games, step): {body}")))
+
+    def test_a_stream_is_prepared_and_its_shards_name_their_models(self):
+        self.file.write_text(STREAM.read_text())
+        training = self.finished({"lag": 0})
+        generations = training.status()["generations"]
+        self.assertEqual([generation["players"][-1] for generation in generations[1:]], [0, 1, 2])
+        self.assertEqual(generations[2]["players"], [0, 1])
+        self.assertEqual(generations[3]["metrics"]["rows"], sum(generation["positions"] for generation in generations))
+        self.assertIn(" g0,g1\n", self.type("training", "model", training.training_id, "g3", "--shards").stdout)
+        self.assertIn("cannot be played again", self.type("training", "replay", training.training_id, "g2").stderr)
 
     def test_a_league_is_replayed_and_forked(self):
         league = "games_per_shard=10, league={'champion': 1, 'earlier': 2, 'baselines': {'random': 1}}"

@@ -17,13 +17,15 @@ PARAMETERS = {
     "init": ("step",),
     "load": ("directory",),
     "play": ("model", "step"),
+    "stream": ("step",),
+    "prepare": ("step",),
     "train": ("model", "step"),
     "match": ("seats", "step"),
 }
 RESOURCES = ("cpu", "gpus", "memory_mib", "gpu_memory_mib", "disk_free_mib", "stay_seconds")
 MATCH_OPTIONS = (*RESOURCES, "env", "labels", "timeout", "batch")
 JOB_OPTIONS = (*RESOURCES, "env", "labels", "attempts", "timeout", "parallelism")
-OPTIONS = {"init": JOB_OPTIONS, "load": ("keep",), "play": JOB_OPTIONS, "train": JOB_OPTIONS, "match": MATCH_OPTIONS}
+OPTIONS = {**dict.fromkeys(PARAMETERS, JOB_OPTIONS), "load": ("keep",), "match": MATCH_OPTIONS}
 GATE_MODES = {None: "none", "none": "none", "not worse": "not_worse", "not_worse": "not_worse", "better": "better"}
 PLAYERS = range(2, 9)
 BATCH_GAMES = range(2, 1025, 2)
@@ -63,8 +65,12 @@ class Role:
         parameters = PARAMETERS[self.name]
         if self.function is not None:
             raise invalid(self.name, "is defined twice; a Training has one function for each role")
-        if inspect.iscoroutinefunction(function) or inspect.isgeneratorfunction(function):
-            raise invalid(self.name, "must be a plain function, without `async` or `yield`")
+        if self.name == "stream":
+            if not inspect.isgeneratorfunction(function):
+                raise invalid(self.name, "must be a generator, which plays for ever and has a `yield` for each shard")
+        elif inspect.iscoroutinefunction(function) or inspect.isgeneratorfunction(function):
+            advice = "; a player that yields its shards needs @loop.stream" if self.name == "play" else ""
+            raise invalid(self.name, f"must be a plain function, without `async` or `yield`{advice}")
         try:
             inspect.signature(function).bind(*parameters)
         except TypeError:
@@ -73,6 +79,9 @@ class Role:
 
 class Training:
     """A self-play loop, whose attributes `init`, `load`, `play`, `train` and `match` decorate its functions.
+
+    `stream` decorates a generator that takes the place of `play`, and keeps its games in flight from shard to shard.
+    `prepare` decorates a function that turns the window into the input of `train`.
 
     - `games`: the games of a generation; `games_per_shard`: those of one call of `play`, by default a hundredth.
     - `players`: the seats of a game, 2 to 8.
@@ -133,6 +142,8 @@ class Training:
         self.init = Role("init")
         self.load = Role("load")
         self.play = Role("play")
+        self.stream = Role("stream")
+        self.prepare = Role("prepare")
         self.train = Role("train")
         self.match = Role("match")
         file = sys._getframe(1).f_globals.get("__file__")
@@ -155,12 +166,20 @@ def check(loop: Training) -> None:
         raise invalid("on_divergence", f'must be "pause", "rollback" or "continue", not {loop.on_divergence!r}')
     if not isinstance(loop.league, (Mapping, type(None))):
         raise invalid("league", f'must be a dict, such as {{"champion": 50, "earlier": 50}}, not {loop.league!r}')
-    function_of(loop.play)
+    if loop.play.function and loop.stream.function:
+        raise invalid("stream", "takes the place of play; decorate only one function with either")
+    if loop.stream.function and loop.league is not None:
+        raise invalid("league", "needs play: each shard would have one opponent, but streamed games span shards")
+    function_of(player_of(loop))
     function_of(loop.train)
     if loop.baselines or GATE_MODES[loop.gate] != "none" or (loop.league or {}).get("prioritized"):
         function_of(loop.match)
     if loop.match.function and loop.players not in PLAYERS:
         raise invalid("players", f"must be {PLAYERS[0]} to {PLAYERS[-1]}, not {loop.players!r}")
+
+
+def player_of(loop: Training) -> Role:
+    return loop.stream if loop.stream.function else loop.play
 
 
 def function_of(role: Role) -> Callable[..., Any]:

@@ -60,12 +60,13 @@ class LocalWorker:
 
 
 def serve(descriptor: str, file: str) -> None:
-    connection, roles = Connection(int(descriptor)), None
+    connection = Connection(int(descriptor))
+    roles: Roles | None = None
     while True:
         try:
             payload = connection.recv()
         except EOFError:
-            return
+            return roles.close() if roles else None
         try:
             if "spec" in payload:
                 # As for `training start`, which runs `python3 -m`.

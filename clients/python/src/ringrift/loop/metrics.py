@@ -65,9 +65,9 @@ def result_of(role: str, log: Log, returned: object) -> dict[str, float]:
         log = {name: entry for name, entry in log.items() if name not in final}
         add(log, final)
     result = {name: value for name, (value, _) in log.items()}
-    for name in result.keys() & COUNTS if role == "play" else ():
+    for name in result.keys() & COUNTS if role in ("play", "stream") else ():
         if not result[name].is_integer() or result[name] < 0:
-            raise invalid(name, f"of play must be a count, not {result[name]}")
+            raise invalid(name, f"of {role} must be a count, not {result[name]}")
         result[name] = int(result[name])
     return result
 

@@ -11,7 +11,7 @@ from typing import Any
 
 from ..problem import invalid
 from ..spec import present, resources_of
-from .definition import GATE_MODES, RESOURCES, Training, check
+from .definition import GATE_MODES, RESOURCES, Training, check, player_of
 from .settings import plain
 
 BUNDLE = "{bundle}"
@@ -49,7 +49,8 @@ def request_of(loop: Training, is_bundled: bool, upload: Path | None = None) -> 
         share_gpus=loop.share_gpus or None,
         generation=present(games=loop.games, games_per_shard=loop.games_per_shard),
         initial={"program": program(loop, argv, loop.init.options)} if loop.init.function else {},
-        play=program(loop, argv, loop.play.options),
+        play={**program(loop, argv, player_of(loop).options), **present(stream=True if loop.stream.function else None)},
+        prepare=program(loop, argv, loop.prepare.options) if loop.prepare.function else None,
         train={**program(loop, argv, loop.train.options), "state": True},
         **(matches(loop, argv) if loop.match.function else {}),
     )
@@ -91,7 +92,7 @@ def matches(loop: Training, argv: list[str]) -> dict[str, Any]:
         # The spec needs a limit, but `match` decides how long it searches.
         "limit": {"nodes": 1},
         "play": {"runner": {"argv": argv}, "players": loop.players},
-        **placement(loop, {**loop.play.options, **loop.match.options}),
+        **placement(loop, {**player_of(loop).options, **loop.match.options}),
         **present(batch_pairs=batch and int(batch) // 2, timeout_seconds=timeout_of(loop.match.options)),
     }
     pairs = min(max(loop.games // GAMES_PER_RATING_PAIR, RATING_PAIRS_MIN), RATING_PAIRS_MAX)

@@ -9,7 +9,7 @@ import sys
 import tempfile
 from collections.abc import Mapping
 from pathlib import Path
-from typing import Any
+from typing import Any, Callable
 
 from ..problem import invalid
 from . import metrics, saved
@@ -17,9 +17,8 @@ from .definition import Role, Training, function_of
 from .request import as_json
 from .settings import plain, typed_like
 from .step import Step, seed_libraries
+from .streaming import Payload, Stream
 from .window import read_window
-
-Payload = Mapping[str, Any]
 
 MODELS_KEPT = 8
 """With the default ratings, at most seven other models are used between two uses of one."""
@@ -33,16 +32,29 @@ class Roles:
     def __init__(self, loop: Training) -> None:
         self._loop = loop
         self._models: dict[str, Any] = {}
+        self._stream: Stream | None = None
 
     def run(self, payload: Payload) -> dict[str, Any]:
         """The result of a task. Its inputs show the role, also where the contract does not name it."""
         if "contestants" in payload:
             return self._match(payload)
-        if "window" in payload:
-            return self._train(payload)
+        if "samples" in payload:
+            return self._train(payload) if "model" in payload else self._prepare(payload)
+        if "model_name" in payload:
+            return self._hand_in(payload)
         if "model" in payload:
             return self._play(payload)
         return produce(self._loop.init, Step("init", **self._fields(payload)))
+
+    def play_ahead(self, peek: Callable[[], Payload | None]) -> None:
+        """Lets a streaming player go on after its reply."""
+        if self._stream:
+            self._stream.play_ahead(peek)
+
+    def close(self) -> None:
+        """Lets a streaming player end its engine. On a node, the agent ends all processes."""
+        if self._stream:
+            self._stream.close()
 
     def model(self, path: str) -> Any:
         """A model's path contains its digest, so it serves as the key."""
@@ -82,15 +94,25 @@ class Roles:
         step = Step("play", games=int(payload["games"]), shard=int(payload["shard"]), **fields)
         return {"games": step.games, **produce(self._loop.play, step, model)}
 
+    def _hand_in(self, payload: Payload) -> dict[str, Any]:
+        stream = self._stream or Stream(function_of(self._loop.stream), self._load, self._stream_fields, payload)
+        # A generator that has raised an error cannot go on.
+        self._stream = None
+        result = stream.hand_in(payload)
+        self._stream = stream
+        return result
+
+    def _stream_fields(self, payload: Payload) -> dict[str, Any]:
+        return {**self._fields(payload, "exploration_factor", "search_factor"), "games": int(payload["games"])}
+
+    def _prepare(self, payload: Payload) -> dict[str, Any]:
+        return produce(self._loop.prepare, Step("prepare", **self._fields(payload), **games_of(payload)))
+
     def _train(self, payload: Payload) -> dict[str, Any]:
         fields, resumed = self._fields(payload, "rate_factor"), saved.latest()
-        window = read_window(payload["window"], payload.get("window_info"))
         with tempfile.TemporaryDirectory(prefix="ringrift-") as scratch:
             model, state = Path(payload["model"]), Path(payload.get("state_out") or Path(scratch, "state"))
-            step = Step("train", resumed, window=window, samples=int(payload["samples"]), state=state, **fields)
-            # Older agents do not send it.
-            in_window = sum(getattr(shard, "positions", 0) for shard in window)
-            step.total_positions = int(payload.get("total_positions", in_window))
+            step = Step("train", resumed, state=state, **fields, **games_of(payload))
             step._curves = Path(payload["curves"]) if "curves" in payload else None
             state.mkdir(parents=True, exist_ok=True)
             if resumed:
@@ -145,11 +167,23 @@ class Roles:
         return self.model(word)
 
 
+def games_of(payload: Payload) -> dict[str, Any]:
+    """The fields of a step that learns from games, or prepares them."""
+    if "prepared" in payload:
+        games: dict[str, Any] = {"prepared": Path(payload["prepared"])}
+    else:
+        games = {"window": read_window(payload["window"], payload.get("window_info"))}
+    # Older agents do not send the total.
+    in_window = sum(getattr(shard, "positions", 0) for shard in games.get("window", ()))
+    total = int(payload.get("total_positions", in_window))
+    return {**games, "samples": int(payload["samples"]), "total_positions": total}
+
+
 def produce(role: Role, step: Step, *model: Any) -> dict[str, float]:
     step.out.mkdir(parents=True, exist_ok=True)
     seed_libraries(step.seed)
     returned = function_of(role)(*model, step)
-    if role.name == "train" and isinstance(returned, Mapping) and returned.get("not_yet") is True:
+    if role.name in ("prepare", "train") and isinstance(returned, Mapping) and returned.get("not_yet") is True:
         return {"not_yet": True}
     if not saved.files_in(step.out):
         beside = ", ".join(path.name for path in step.out.parent.glob(f"{step.out.name}.*"))

@@ -6,25 +6,50 @@ import io
 import itertools
 import json
 import os
+import select
 import sys
 import traceback
+from collections.abc import Iterator
 from pathlib import Path
-from typing import Any
+from typing import IO, Any
 
 from ..problem import RingRiftError
 from ..protocol import decline, take_streams
 from . import source
 from .roles import Roles
+from .streaming import Payload
 
 PREFIX = "RINGRIFT_"
 ERROR_CHARACTERS_MAX = 2_000
 """The task's log has the rest."""
 
 
+class Tasks:
+    """The lines of the agent. A streaming player looks at the next one before it is due."""
+
+    def __init__(self, lines: IO[str]) -> None:
+        self._lines = lines
+        self._next: str | None = None
+        self._poll = select.poll()
+        self._poll.register(lines, select.POLLIN)
+
+    def __iter__(self) -> Iterator[str]:
+        while line := self._lines.readline() if self._next is None else self._next:
+            self._next = None
+            yield line
+
+    def peek(self) -> Payload | None:
+        """The payload of the next task, if that has come."""
+        if self._next is None and self._poll.poll(0):
+            self._next = self._lines.readline()
+        return json.loads(self._next)["payload"] if self._next else None
+
+
 def serve(file: Path) -> None:
     if f"{PREFIX}OUT" in os.environ:
         return run_once(file)
-    tasks, replies = take_streams()
+    lines, replies = take_streams()
+    tasks = Tasks(lines)
     roles = None
     for line in tasks:
         task = json.loads(line)
@@ -42,6 +67,8 @@ def serve(file: Path) -> None:
         sys.stderr.flush()
         replies.write(f"{json.dumps(reply)}\n".encode())
         replies.flush()
+        if roles:
+            roles.play_ahead(tasks.peek)
 
 
 def run_once(file: Path) -> None:

@@ -9,7 +9,7 @@ import time
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Callable
 
 from ..problem import invalid
 from . import curves, metrics, saved
@@ -38,6 +38,10 @@ class Step:
     - `init`, `play` and `train` have `generation`, and save their files in the directory `out`.
     - `play` has `games`, `shard`, `exploration_factor` and `search_factor`. Its `opponent` is the champion
       itself, or in a league maybe another model or the name of a baseline; `opponent_name` is `None` without a league.
+    - `stream` has one step for all its shards, with the fields of `play` except `shard` and the opponent. `champion()`
+      gives it its model, and brings the other fields up to date.
+    - `prepare` has `window`, `samples` and `total_positions`, and saves the input of `train` in `out`. That gets this
+      directory as `prepared`, and no `window`. Both may return `{"not_yet": True}`.
     - `train` has `window` (each recent `Shard`, oldest first), `samples`, `rate_factor` and `total_positions`. Its
       directory `state` begins as the parent model's trainer left it. If the games are too few, it can return
       `{"not_yet": True}` instead of a model.
@@ -56,6 +60,7 @@ class Step:
     opponent: Any
     opponent_name: str | None
     window: Any  # A type checker would refuse `list[Shard]` where programs expect `list[Path]`.
+    prepared: Path
     samples: int
     total_positions: int
     rate_factor: float
@@ -70,6 +75,7 @@ class Step:
         self._role, self._resumed = role, resumed
         self._log: metrics.Log = {}
         self._parts = 0
+        self._champion: Callable[[], tuple[Any, str]] | None = None
         self._curves: Path | None = None
         self._saved_at, self._saving_seconds = time.monotonic(), 0.0
 
@@ -91,6 +97,15 @@ class Step:
         (metrics.add_of_trainer if self._role == "train" else metrics.add)(self._log, numbers)
         if self._curves and numbers:
             curves.append(self._curves, {"step": metrics.steps_in(self._log), **numbers})
+
+    def champion(self) -> tuple[Any, str]:
+        """The newest champion that has reached this node, as `load` returns it, and its name, such as `"g7"`.
+
+        It is quick unless there is a new one, so a streaming player can call it before each move.
+        """
+        if self._champion is None:
+            raise invalid("step.champion", f"works only in stream, not in {self._role}")
+        return self._champion()
 
     def parts(self, count: int = 10, *, seconds: float | None = None) -> Iterator[Part]:
         """Divides a training step. After a part that wrote to `out`, it may store `out`, `state` and the log.

@@ -18,6 +18,7 @@ from . import saved
 from .changes import patch_of
 from .local import LocalWorker, Reported
 from .request import merged
+from .streaming import DIRECTORY_VARIABLE
 
 SHARDS, REUSE_MILLI = 100, 4_000
 """The agents' defaults."""
@@ -70,7 +71,8 @@ class Trial:
         with contextlib.closing(self._worker):
             if model is None:
                 self._step("init", self._spec["initial"].get("program", {}), generation=0)
-            if self._train(first, shards, self._play(first)).get("not_yet"):
+            played = self._stream(first) if self._spec["play"].get("stream") else self._play(first)
+            if self._train(first, shards, played).get("not_yet"):
                 print("note: train needs more games, so g0 stands in for g1; give more with --games", file=sys.stderr)
                 second = first
             began = time.monotonic()
@@ -87,6 +89,9 @@ class Trial:
         env = {name: value for name, value in given.items() if not value.startswith("ringrift-secret:")}
         resources = program.get("resources", {})
         env.update({} if resources.get("gpus") or resources.get("gpu_memory_mib") else NO_GPUS)
+        if program.get("stream"):
+            # As on a node, it gets a process of its own.
+            env[DIRECTORY_VARIABLE] = str(self._directory)
         settings = json.dumps(self._spec.get("settings", {}))
         return self._worker.call(self._file, self._cwd, env, {"settings": settings, **payload})
 
@@ -94,22 +99,32 @@ class Trial:
         fields = {"seed": self._seed, "generation": 1, "shard": 0, "out": self._directory / role, **given}
         began = time.monotonic()
         result: dict[str, Any] = self._call(program, {name: str(value) for name, value in fields.items()})
-        show(role, began, listing(fields["out"]), *(f"{name}={value:g}" for name, value in result.items()))
+        numbers = (f"{name}={value:g}" for name, value in result.items() if name != "models")
+        show(role, began, listing(fields["out"]), *numbers)
         return result
 
     def _play(self, model: str) -> dict[Path, dict[str, Any]]:
         """The shards with their details."""
-        size, league, shards = self._spec["generation"], self._spec.get("league"), {}
-        games = size.get("games_per_shard", max(1, size["games"] // SHARDS))
+        league, shards = self._spec.get("league"), {}
         for index, name in enumerate(["g0", *(league or {}).get("baselines", ())]):
-            out = self._directory / f"play{index or ''}"
             other = {} if league is None else {"opponent": name if index else model, "opponent_name": name}
-            played = self._step("play", self._spec["play"], model=model, games=games, shard=index, out=out, **other)
-            if "positions" not in played:
-                print('warning: play returned no {"positions": N}, so step.samples counts games', file=sys.stderr)
-            counts = {"games": played["games"], "positions": played.get("positions", played["games"])}
-            shards[out] = {"generation": 1, "index": index, "players": ["g0", name], **counts}
+            shards.update(self._shard(index, ["g0", name], model=model, **other))
         return shards
+
+    def _stream(self, model: str) -> dict[Path, dict[str, Any]]:
+        """Two shards, which show that the player goes on after a `yield`."""
+        given = {"model": model, "model_name": "g0"}
+        return {**self._shard(0, ["g0"], **given), **self._shard(1, ["g0"], **given)}
+
+    def _shard(self, index: int, players: list[str], **given: Any) -> dict[Path, dict[str, Any]]:
+        size = self._spec["generation"]
+        games = size.get("games_per_shard", max(1, size["games"] // SHARDS))
+        out = self._directory / f"play{index or ''}"
+        played = self._step("play", self._spec["play"], games=games, shard=index, out=out, **given)
+        if "positions" not in played:
+            print('warning: play returned no {"positions": N}, so step.samples counts games', file=sys.stderr)
+        counts = {"games": played["games"], "positions": played.get("positions", played["games"])}
+        return {out: {"generation": 1, "index": index, "players": players, **counts}}
 
     def _train(self, model: str, imported: Sequence[Path], played: dict[Path, dict[str, Any]]) -> dict[str, Any]:
         unknown = {**next(iter(played.values())), "generation": 0, "players": [], "games": 0}
@@ -119,7 +134,14 @@ class Trial:
         files["window_info"].write_text("".join(f"{json.dumps(details)}\n" for details in shards.values()))
         reuse_milli = self._spec.get("learning", {}).get("reuse_milli", REUSE_MILLI)
         samples = sum(details["positions"] for details in played.values()) * reuse_milli // 1_000
-        return self._step("train", self._spec["train"], model=model, samples=samples, **files)
+        state_out = files.pop("state_out")
+        amounts = {"samples": samples, "total_positions": sum(details["positions"] for details in shards.values())}
+        if self._spec.get("prepare"):
+            prepared = self._step("prepare", self._spec["prepare"], **amounts, **files)
+            if prepared.get("not_yet"):
+                return prepared
+            files = {"prepared": self._directory / "prepare"}
+        return self._step("train", self._spec["train"], model=model, state_out=state_out, **amounts, **files)
 
     def _match(self, sides: dict[str, str]) -> None:
         gate, began, names = self._spec["gate"], time.monotonic(), list(sides)

@@ -10,8 +10,8 @@ from typing import Any
 class Shard(PosixPath):
     """The directory of one call of `play`, with its `generation`, `index`, `games` and `positions`.
 
-    `players` names the champion and its opponent, such as `["g7", "g3"]`. Imported and forked shards have none, and
-    the generation 0.
+    `players` names the champion and its opponent, such as `["g7", "g3"]`. A streamed shard has all models that
+    played it, oldest first. Imported and forked shards have none, and the generation 0.
     """
 
     generation: int
