@@ -156,6 +156,15 @@ mod beyond_ci {
     }
 
     #[test]
+    fn training_streams_and_takes_turns_in_one_pod() {
+        Lab::run(None, |lab| {
+            first_day::install(lab)?;
+            training::a_stream_is_paused_for_the_trainer_of_its_pod(lab)
+        })
+        .unwrap();
+    }
+
+    #[test]
     fn platform_has_argo_cd() {
         Lab::run(None, gitops::argo_cd_installs_once_and_shows_the_health_of_objects).unwrap();
     }

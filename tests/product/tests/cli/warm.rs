@@ -12,7 +12,7 @@ const TIMEOUT: Duration = Duration::from_secs(240);
 
 /// Runs a Training of three generations on one slot, and waits until its programs have ended. Returns how often
 /// the programs with each of these names were started.
-async fn starts(names: [&str; 3], gpus: u32) -> [usize; 3] {
+async fn starts(names: [&str; 3], gpus: u32, share_gpus: bool) -> [usize; 3] {
     let dir = tempfile::tempdir().unwrap();
     let flags = ["--gpus".to_owned(), "1".to_owned()];
     let (mut cluster, agent) = one_agent_with(dir.path(), 1, &flags).await;
@@ -25,7 +25,7 @@ async fn starts(names: [&str; 3], gpus: u32) -> [usize; 3] {
     let [play, train, judge] = names.map(argv);
     let resources = json!({ "gpus": gpus });
     let spec = json!({
-        "upload": project, "generations": 3, "lag": 0,
+        "upload": project, "generations": 3, "lag": 0, "share_gpus": share_gpus,
         "generation": { "games": 3, "games_per_shard": 1 },
         "initial": { "program": { "argv": argv("init") } },
         "play": { "argv": play, "persistent": true, "resources": resources },
@@ -65,15 +65,20 @@ async fn starts(names: [&str; 3], gpus: u32) -> [usize; 3] {
 
 #[tokio::test]
 async fn a_slot_starts_its_player_and_its_judge_once() {
-    assert_eq!(starts(["player", "trainer", "judge"], 0).await, [1, 3, 1]);
+    assert_eq!(starts(["player", "trainer", "judge"], 0, false).await, [1, 3, 1]);
 }
 
 #[tokio::test]
 async fn a_player_and_a_judge_with_one_command_are_one_process() {
-    assert_eq!(starts(["both", "trainer", "both"], 0).await, [1, 3, 1]);
+    assert_eq!(starts(["both", "trainer", "both"], 0, false).await, [1, 3, 1]);
 }
 
 #[tokio::test]
 async fn an_idle_player_leaves_its_gpu_to_the_trainer() {
-    assert_eq!(starts(["player", "trainer", "judge"], 1).await, [3, 3, 1]);
+    assert_eq!(starts(["player", "trainer", "judge"], 1, false).await, [3, 3, 1]);
+}
+
+#[tokio::test]
+async fn it_stays_if_the_spec_says_that_both_fit() {
+    assert_eq!(starts(["player", "trainer", "judge"], 1, true).await, [1, 3, 1]);
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use ringrift_product::cluster::Observation;
 use serde_json::{Value, json};
 
-use crate::e2e::lab::{Checked, LIMIT, Lab, holds};
+use crate::e2e::lab::{Checked, IMAGE, LIMIT, Lab, holds};
 
 /// Sixteen generations on a machine that also has three nodes and the control plane.
 const WHOLE: Duration = Duration::from_secs(900);
@@ -105,6 +105,35 @@ pub(crate) fn the_openspiel_example_runs_and_is_changed(lab: &Lab) -> Checked<()
     );
     ask("model --output $STATE/champion")?;
     lab.shell("test -s $STATE/champion/net.pt").map(drop)
+}
+
+pub(crate) fn a_stream_is_paused_for_the_trainer_of_its_pod(lab: &Lab) -> Checked<()> {
+    lab.cluster.add_gpus()?;
+    let printed = lab.shell(&format!(
+        "mkdir $STATE/turns; cp clients/python/tests/scripts/heap/stream.py tests/product/tests/e2e/turns.py $STATE/turns
+         PYTHONPATH=$PWD/clients/python/src kubectl ringrift training manifest $STATE/turns/turns.py --id turns --json --image {IMAGE}"
+    ))?;
+    lab.apply("Training", "turns", &serde_json::from_str::<Value>(&printed)?["spec"])?;
+    lab.wait("rrtr/turns", WHOLE, |status| holds(status, "Finished"))?;
+    assert_eq!(
+        lab.show("anna get rrp --no-headers")?.lines().count(),
+        2,
+        "prepare has its own pool"
+    );
+    let status = lab.shell("kubectl ringrift -n lab training show training/turns --json")?;
+    let generations = serde_json::from_str::<Value>(&status)?["generations"].take();
+    let metrics = &generations[3]["metrics"];
+    assert_eq!(
+        [metrics["steps"].as_f64(), metrics["paused"].as_f64()],
+        [Some(3.0), Some(1.0)],
+        "{metrics}"
+    );
+    assert_eq!(
+        generations[2]["players"],
+        json!([0, 1]),
+        "its games were in flight during the turn"
+    );
+    Ok(())
 }
 
 fn champion(lab: &Lab, name: &str) -> Checked<String> {
