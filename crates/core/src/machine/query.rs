@@ -276,7 +276,11 @@ impl Machine {
         let session = self.index.heard.first().map(|(heard, _)| heard.after(limits::SESSION_TTL));
         let lock = self.index.locks_due.first().map(|(due, _)| *due);
         let wait = self.index.waits_due.first().map(|(until, _, _)| *until);
-        [item, stop, range, session, lock, wait, self.next_rank()].into_iter().flatten().min()
+        let handover = self.nodes_in_handover().into_values().min();
+        [item, stop, range, session, lock, wait, handover, self.next_rank()]
+            .into_iter()
+            .flatten()
+            .min()
     }
 
     /// The next time at which a [preference] lets more nodes have an item.

@@ -1,6 +1,7 @@
 //! Trainings: their start, the steps of their planner, and the orders of people.
 
 mod forks;
+mod handover;
 mod orders;
 mod placement;
 mod repairs;

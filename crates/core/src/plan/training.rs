@@ -109,6 +109,14 @@ impl Planner<'_> {
         })
     }
 
+    /// Whether a rule has a step. Unlike [`Self::next`], it lists no window.
+    pub(crate) fn has_step(&self) -> bool {
+        let is_step = |ruling: &Ruling| {
+            matches!(ruling, Ruling::Record(..) | Ruling::Begin(..) | Ruling::Go(..))
+        };
+        self.rulings().iter().any(is_step)
+    }
+
     /// One sentence for each rule that waits.
     #[must_use]
     pub fn why(&self) -> Vec<String> {

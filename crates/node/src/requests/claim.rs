@@ -281,7 +281,12 @@ impl Requests {
     ) -> Result<Vec<Arc<Item>>, Failure> {
         self.admit_claimer(slot, &claim)?;
         let replica = self.replica()?;
-        let has_reply = |machine: &Machine| machine.claimable(&claim) || slot.is_answered(machine);
+        let must_wait = |machine: &Machine| {
+            !wait.is_zero() && machine.nodes_in_handover().contains_key(&claim.node)
+        };
+        let has_reply = |machine: &Machine| {
+            machine.claimable(&claim) && !must_wait(machine) || slot.is_answered(machine)
+        };
         // Idle workers must not fill the log with claims that can only bring nothing. But what was
         // acknowledged before, perhaps by a former leader, must be looked at.
         if !replica.read(has_reply) {
@@ -426,8 +431,11 @@ impl Line {
         // there may be as many wishes as nodes.
         let mut heads: BTreeMap<Turn, (bool, &mut Alike)> = BTreeMap::new();
         let mut warm_asked = 0..WARM_ASKED_MAX;
+        let in_handover = machine.nodes_in_handover();
         for waiters in self.wishes.values_mut() {
-            if let Some((number, Waiter { claim, .. })) = waiters.front() {
+            if let Some((number, Waiter { claim, .. })) = waiters.front()
+                && !in_handover.contains_key(&claim.node)
+            {
                 let is_warm = claim.capabilities.iter().any(|word| capability::is_warm(word))
                     && warm_asked.next().is_some()
                     && machine.is_warm(claim);

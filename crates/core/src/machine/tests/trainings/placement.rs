@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::preference::{self, BYTES_THAT_MATTER};
+use crate::queue::resources::{Capacity, ReportedBy};
 use crate::training::Stage;
 
 /// A world of two nodes, in which only `a` has claimed so far.
@@ -73,4 +74,50 @@ fn a_trainer_with_a_process_of_its_own_waits_for_that() {
         world.bench.now += 7_000;
         assert_eq!(delays(&mut world), expected, "{argv}");
     }
+}
+
+/// A Training on one GPU, just after the last shard of g1. The shards of g2 are in the queue.
+fn after_last_shard() -> Loop {
+    let mut spec = spec(Order::Lockstep(1), 3);
+    for job in [&mut spec.play, &mut spec.train] {
+        job.needs.demand.gpu_milli = 1_000;
+    }
+    spec.train.priority += 10;
+    let mut world = Loop::new(spec, 1);
+    let capacity = Some(Capacity { gpu_devices: 1, ..Capacity::default() });
+    let node = "a".parse().unwrap();
+    world.bench.apply(Command::SetCapacity { node, capacity, by: ReportedBy::Agent }).unwrap();
+    while world.count("t.g1.play") < 3 {
+        assert_eq!(
+            world.bench.machine.nodes_in_handover().len(),
+            usize::from(world.done.len() == 1)
+        );
+        while world.plan() || world.feed() {}
+        world.bench.now += 10;
+        world.work();
+    }
+    world
+}
+
+#[test]
+fn the_gpu_of_the_last_shard_is_kept_until_the_trainer_is_queued() {
+    let mut world = after_last_shard();
+    world.nodes = &[];
+    let mut steps = 0;
+    while !world.bench.machine.nodes_in_handover().is_empty() {
+        assert!(world.plan() || world.feed());
+        steps += 1;
+    }
+    let (item, _) = world.bench.claim("a", 1)[0];
+    let run = &world.bench.machine.item(item).unwrap().origin().unwrap().run;
+    assert_eq!((run.as_str(), steps > 2), ("t.g1.train", true));
+}
+
+#[test]
+fn a_leader_that_cannot_queue_the_trainer_frees_that_gpu_after_a_second() {
+    let mut world = after_last_shard();
+    world.bench.now += 1_000;
+    assert_eq!(world.bench.machine.next_due(), Some(Moment(world.bench.now)));
+    world.bench.apply(Command::Tick).unwrap();
+    assert!(world.bench.machine.nodes_in_handover().is_empty());
 }
