@@ -1204,6 +1204,230 @@ spec:
                     description: Whether the process stays, and reads its tasks as lines of JSON.
                     nullable: true
                     type: boolean
+                  stream:
+                    description: >-
+                      Whether it is persistent and plays on between its tasks. Each task hands in the
+                      games that have finished.
+                    nullable: true
+                    type: boolean
+                  taskTimeoutSeconds:
+                    description: Seconds that one attempt may take. The default is 31 days, the maximum.
+                    format: int32
+                    maximum: 2678400
+                    minimum: 1
+                    nullable: true
+                    type: integer
+                required:
+                - command
+                type: object
+              prepare:
+                description: >-
+                  A program that gets the window in the trainer's place, such as a shuffle. Its
+                  output is the trainer's input.
+                nullable: true
+                properties:
+                  command:
+                    description: Program and arguments; no shell.
+                    items:
+                      maxLength: 4096
+                      pattern: ^[^\x00]*$
+                      type: string
+                    maxItems: 64
+                    minItems: 1
+                    type: array
+                    x-kubernetes-list-type: atomic
+                    x-kubernetes-validations:
+                    - message: command must begin with a program
+                      rule: self[0].matches('\\S')
+                    - message: "command must be own alone: the runner's own engine takes no arguments"
+                      rule: self[0] != 'own' || size(self) == 1
+                    - message: command must have at most 4096 bytes in one word
+                      rule: self.all(word, size(bytes(word)) <= 4096)
+                  env:
+                    description: Environment variables in addition to those of the image and of the Training.
+                    items:
+                      description: An environment variable.
+                      properties:
+                        name:
+                          description: Its name.
+                          maxLength: 128
+                          minLength: 1
+                          pattern: ^[A-Za-z_][A-Za-z0-9_]*$
+                          type: string
+                        value:
+                          description: Its value. `$(NAME)` is not expanded.
+                          maxLength: 32768
+                          nullable: true
+                          pattern: ^[^\x00]*$
+                          type: string
+                        valueFrom:
+                          description: >-
+                            The source of its value. The kubelet reads it when a pod starts, and the agents
+                            never see it.
+                          nullable: true
+                          properties:
+                            configMapKeyRef:
+                              description: A key of a ConfigMap.
+                              nullable: true
+                              properties:
+                                key:
+                                  description: The key.
+                                  maxLength: 253
+                                  minLength: 1
+                                  pattern: ^[-._a-zA-Z0-9]+$
+                                  type: string
+                                name:
+                                  description: The name of the object.
+                                  maxLength: 253
+                                  minLength: 1
+                                  pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
+                                  type: string
+                              required:
+                              - key
+                              - name
+                              type: object
+                            secretKeyRef:
+                              description: A key of a Secret.
+                              nullable: true
+                              properties:
+                                key:
+                                  description: The key.
+                                  maxLength: 253
+                                  minLength: 1
+                                  pattern: ^[-._a-zA-Z0-9]+$
+                                  type: string
+                                name:
+                                  description: The name of the object.
+                                  maxLength: 253
+                                  minLength: 1
+                                  pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
+                                  type: string
+                              required:
+                              - key
+                              - name
+                              type: object
+                          type: object
+                          x-kubernetes-validations:
+                          - message: exactly one of secretKeyRef, configMapKeyRef must be set
+                            rule: has(self.secretKeyRef) != has(self.configMapKeyRef)
+                      required:
+                      - name
+                      type: object
+                      x-kubernetes-validations:
+                      - message: value and valueFrom must not both be set
+                        rule: "!has(self.value) || !has(self.valueFrom)"
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - name
+                    x-kubernetes-list-type: map
+                  maxAttempts:
+                    description: >-
+                      Attempts of each task; 3 by default. One that is lost with its pod does not
+                      count.
+                    format: int32
+                    maximum: 100
+                    minimum: 1
+                    nullable: true
+                    type: integer
+                  parallelism:
+                    description: >-
+                      Tasks of one generation that may run at the same time. By default they use all
+                      free slots.
+                    format: int32
+                    maximum: 20000
+                    minimum: 1
+                    nullable: true
+                    type: integer
+                  persistent:
+                    description: Whether the process stays, and reads its tasks as lines of JSON.
+                    nullable: true
+                    type: boolean
+                  placement:
+                    description: The nodes that may run it. By default they are those of the other programs.
+                    nullable: true
+                    properties:
+                      nodeLabels:
+                        additionalProperties:
+                          maxLength: 128
+                          type: string
+                        description: "Labels that a node must have: those of Kubernetes for pods, and those of `--label` for agents."
+                        maxProperties: 32
+                        type: object
+                        x-kubernetes-validations:
+                        - message: nodeLabels must have at most 128 bytes in one word
+                          rule: self.all(label, size(bytes(label)) <= 128 && size(bytes(self[label])) <= 128)
+                    required:
+                    - nodeLabels
+                    type: object
+                  resources:
+                    description: >-
+                      Resources that it reserves. By default they are those of the other programs,
+                      without a GPU.
+                    nullable: true
+                    properties:
+                      cpu:
+                        description: CPUs, such as `2` or `500m`.
+                        maxLength: 20
+                        maximum: 9999
+                        minimum: 0
+                        nullable: true
+                        pattern: ^([0-9]{1,4}(\.[0-9]{1,3})?|[0-9]{1,7}m)$
+                        x-kubernetes-int-or-string: true
+                      disk:
+                        description: Disk that must be free when the task begins. This space is not reserved.
+                        maxLength: 20
+                        maximum: 1125899906842624
+                        minimum: 0
+                        nullable: true
+                        pattern: >-
+                          ^([0-9]{1,15}|[0-9]{1,6}(\.[0-9]{1,3})?(k|Ki|M|Mi|G|Gi)|[0-9]{1,3}(\.[0-9]{1,3})?(T|Ti))$
+                        x-kubernetes-int-or-string: true
+                      gpu:
+                        description: Whole GPUs, or a fraction of one, such as `250m`.
+                        maxLength: 20
+                        maximum: 64
+                        minimum: 0
+                        nullable: true
+                        pattern: ^(([1-5]?[0-9]|6[0-4])(000m)?|[0-9]{1,3}m|0\.[0-9]{1,3})$
+                        x-kubernetes-int-or-string: true
+                      gpuMemory:
+                        description: >-
+                          Memory on each GPU. On a shared GPU, at least the corresponding fraction is
+                          reserved.
+                        maxLength: 20
+                        maximum: 1125899906842624
+                        minimum: 0
+                        nullable: true
+                        pattern: >-
+                          ^([0-9]{1,15}|[0-9]{1,6}(\.[0-9]{1,3})?(k|Ki|M|Mi|G|Gi)|[0-9]{1,3}(\.[0-9]{1,3})?(T|Ti))$
+                        x-kubernetes-int-or-string: true
+                      memory:
+                        description: Memory, such as `4Gi`. A task that uses more is killed.
+                        maxLength: 20
+                        maximum: 1125899906842624
+                        minimum: 0
+                        nullable: true
+                        pattern: >-
+                          ^([0-9]{1,15}|[0-9]{1,6}(\.[0-9]{1,3})?(k|Ki|M|Mi|G|Gi)|[0-9]{1,3}(\.[0-9]{1,3})?(T|Ti))$
+                        x-kubernetes-int-or-string: true
+                      staySeconds:
+                        description: >-
+                          Minimum remaining lifetime of the node, in seconds, for rented machines that
+                          expire at a known time.
+                        format: int32
+                        maximum: 1000000000
+                        minimum: 0
+                        nullable: true
+                        type: integer
+                    type: object
+                  runnerPoolName:
+                    description: A RunnerPool of this namespace that runs it.
+                    maxLength: 40
+                    minLength: 1
+                    nullable: true
+                    pattern: ^[a-z0-9]([a-z0-9-]*[a-z0-9])?$
+                    type: string
                   taskTimeoutSeconds:
                     description: Seconds that one attempt may take. The default is 31 days, the maximum.
                     format: int32
@@ -1544,6 +1768,12 @@ spec:
                 nullable: true
                 pattern: ^[^\x00]*$
                 type: string
+              shareGpus:
+                description: |-
+                  The persistent player, trainer and game runner fit into the memory of one GPU together. In the same pods, they then take
+                  turns on it, and none is ended for another.
+                nullable: true
+                type: boolean
               suspend:
                 default: false
                 description: While true, no new task or pair starts; running ones finish. Mutable.
@@ -1884,6 +2114,14 @@ spec:
               rule: >-
                 has(self.gate) || !has(self.rating) || !has(self.rating.baselines) ||
                 size(self.rating.baselines) == 0
+            - message: league and react.auditPpm must be left out with play.stream
+              rule: "!has(self.play.stream) || !self.play.stream || !has(self.league) && (!has(self.react) || !has(self.react.auditPpm) || self.react.auditPpm == 0)"
+            - message: >-
+                prepare.runnerPoolName must name the pool for prepare.resources, since
+                runnerPoolName is set
+              rule: "!has(self.prepare) || !has(self.runnerPoolName) || !has(self.prepare.resources) || has(self.prepare.runnerPoolName)"
+            - message: "a pool decides about the placement and the valueFrom of prepare: leave those out, or runnerPoolName"
+              rule: "!has(self.prepare) || !has(self.runnerPoolName) && !has(self.prepare.runnerPoolName) || !has(self.prepare.placement) && (!has(self.prepare.env) || !self.prepare.env.exists(one, has(one.valueFrom)))"
             - fieldPath: .after
               message: "after must not change: create a new Training"
               reason: FieldValueForbidden
