@@ -57,6 +57,8 @@ pub(crate) struct TrainerNode<'a> {
     pub(crate) hardware: f64,
     /// The time to fetch the inputs that it lacks, and to start the program unless it has that.
     pub(crate) move_time: Span,
+    /// The time until its shards are expected to have made room.
+    pub(crate) busy_for: Span,
     /// False if it may lack a label or a directory, so that a wait for it could be in vain.
     pub(crate) is_sure_to_fit: bool,
 }
@@ -116,7 +118,7 @@ pub(crate) fn preferences(mut nodes: Vec<TrainerNode<'_>>, may_wait: bool) -> Ve
 }
 
 /// The home of a training is the node that is ready soonest, among those whose hardware is good enough. Each other node waits
-/// as much longer as it would need to get ready. `None` if no node would.
+/// as much longer as its move would take. `None` if no node would.
 fn waits_for_home(
     nodes: &[TrainerNode<'_>],
     rank: impl Fn(&TrainerNode<'_>) -> u8,
@@ -124,7 +126,7 @@ fn waits_for_home(
     let fitting = nodes.iter().filter(|node| node.is_sure_to_fit);
     let best = fitting.clone().map(|node| node.hardware).fold(0.0, f64::max);
     let good = fitting.filter(|node| best - node.hardware < POINTS_OF_GAMES + POINTS_OF_RANK);
-    let home = good.min_by_key(|node| node.move_time)?;
+    let home = good.min_by_key(|node| node.move_time.0.saturating_add(node.busy_for.0))?;
     let longer = |node: &TrainerNode<'_>| Span(node.move_time.0.saturating_sub(home.move_time.0));
     if nodes.iter().all(|node| longer(node) < MOVE_MIN) {
         return None;
@@ -158,6 +160,7 @@ mod tests {
             priority: training_priority(gpu, 0.0, load, seconds < 5),
             hardware: training_priority(gpu, 0.0, 0.0, false),
             move_time: Span::seconds(seconds),
+            busy_for: Span(0),
             is_sure_to_fit: true,
         });
         let needs = preferences(nodes.collect(), true).into_iter().collect();

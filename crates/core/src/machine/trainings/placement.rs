@@ -56,15 +56,32 @@ impl Machine {
             let has_games = lacking < BYTES_THAT_MATTER.max(all / 2);
             let fetching = lacking.saturating_mul(1_000) / BYTES_THAT_MATTER;
             let starting = if visited.contains_key(id) { 0 } else { start.0 };
+            let has_room = reserved.place(&needs.demand, capacity).is_some();
             TrainerNode {
                 id,
                 priority: training_priority(gpu, memory_gb, load, has_games),
                 hardware: training_priority(gpu, memory_gb, 0.0, false),
                 move_time: Span(fetching.saturating_add(starting)),
+                busy_for: if has_room { Span(0) } else { self.until_shard_ends(training, id) },
                 is_sure_to_fit: fits_any_node || visited.contains_key(id),
             }
         });
         preferences(nodes.collect(), self.facts.format >= FORMAT_12)
+    }
+
+    /// The time that the next of a node's shards has left, if it takes as long as those of the last generation.
+    fn until_shard_ends(&self, training: &Training, node: &NodeId) -> Span {
+        let mut played = training.generations.iter().rev().flat_map(|it| &it.played);
+        let usual = played.find_map(|played| played.cost.0.checked_div(played.shards.len() as u64));
+        let held = self.index.nodes.get(node).into_iter().flat_map(|of_node| &of_node.held);
+        let left = held.filter_map(|id| {
+            let item = self.item(*id)?;
+            let run = &item.origin()?.run;
+            let started = item.state.lease()?.started.unwrap_or(self.facts.now);
+            let is_shard = training.children.contains_key(run) && Stage::Play.is_of(run.as_str());
+            is_shard.then_some(usual?.saturating_sub(self.facts.now.since(started).0))
+        });
+        Span(left.min().unwrap_or(0))
     }
 
     /// The kept steps of a stage, oldest first.

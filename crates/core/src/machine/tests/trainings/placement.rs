@@ -76,6 +76,14 @@ fn a_trainer_with_a_process_of_its_own_waits_for_that() {
     }
 }
 
+impl Loop {
+    fn add_gpu(&mut self, node: &str) {
+        let capacity = Some(Capacity { gpu_devices: 1, ..Capacity::default() });
+        let node = node.parse().unwrap();
+        self.bench.apply(Command::SetCapacity { node, capacity, by: ReportedBy::Agent }).unwrap();
+    }
+}
+
 /// A Training on one GPU, just after the last shard of g1. The shards of g2 are in the queue.
 fn after_last_shard() -> Loop {
     let mut spec = spec(Order::Lockstep(1), 3);
@@ -84,9 +92,7 @@ fn after_last_shard() -> Loop {
     }
     spec.train.priority += 10;
     let mut world = Loop::new(spec, 1);
-    let capacity = Some(Capacity { gpu_devices: 1, ..Capacity::default() });
-    let node = "a".parse().unwrap();
-    world.bench.apply(Command::SetCapacity { node, capacity, by: ReportedBy::Agent }).unwrap();
+    world.add_gpu("a");
     while world.count("t.g1.play") < 3 {
         assert_eq!(
             world.bench.machine.nodes_in_handover().len(),
@@ -120,4 +126,41 @@ fn a_leader_that_cannot_queue_the_trainer_frees_that_gpu_after_a_second() {
     assert_eq!(world.bench.machine.next_due(), Some(Moment(world.bench.now)));
     world.bench.apply(Command::Tick).unwrap();
     assert!(world.bench.machine.nodes_in_handover().is_empty());
+}
+
+#[test]
+fn a_home_that_is_busy_for_longer_than_a_move_is_not_waited_for() {
+    for (shard_seconds, expected) in [(3, [0, 10]), (60, [0, 0])] {
+        let mut spec =
+            TrainingSpec { shares_gpus: true, gate: None, ..spec(Order::Lockstep(1), 3) };
+        for job in [&mut spec.play, &mut spec.train] {
+            job.needs.demand.gpu_milli = 1_000;
+        }
+        spec.train.task.persistent = true;
+        spec.train.priority += 10;
+        let mut world = Loop::new(spec, 1);
+        world.add_gpu("a");
+        // Each task takes that long, and one at a time runs on `a`.
+        while world.count("t.g2.play") < 3 {
+            while world.plan() || world.feed() {}
+            let (work_id, token) = world.held[0];
+            world.bench.apply(Command::Start { work_id, token }).unwrap();
+            let run = &world.bench.machine.item(work_id).unwrap().origin().unwrap().run;
+            let seconds = if Stage::Play.is_of(run.as_str()) { shard_seconds } else { 20 };
+            for _ in 0..seconds {
+                world.bench.now += 1_000;
+                let claims = vec![(work_id, token)];
+                let node = "a".parse().unwrap();
+                world
+                    .bench
+                    .apply(Command::Heartbeat { node, claims, lease: Span::seconds(30) })
+                    .unwrap();
+            }
+            world.work();
+        }
+        assert_eq!(world.bench.claim("a", 1).len(), 1, "a shard of g3");
+        world.add_gpu("b");
+        world.nodes = &[];
+        assert_eq!(delays(&mut world), expected, "shards of {shard_seconds} s");
+    }
 }
