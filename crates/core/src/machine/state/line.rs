@@ -14,6 +14,7 @@
 //! Step by step: `crates/core/tests/transcripts/tenants.txt`.
 
 mod reserving;
+mod seniority;
 
 use alloc::collections::{BTreeMap, BTreeSet, btree_set};
 use alloc::vec;
@@ -21,6 +22,7 @@ use alloc::vec::Vec;
 use core::cmp::Reverse;
 
 use self::reserving::Reserving;
+pub(in crate::machine) use self::seniority::with_seniority;
 use crate::command::{Claim, FORMAT_WITH_REACTIONS};
 use crate::id::{NodeId, QueueName, WorkId};
 use crate::limits;
@@ -82,9 +84,17 @@ struct Head {
     since: Moment,
     id: WorkId,
     line: usize,
+    /// `since` without [seniority].
+    ready_at: Moment,
 }
 
 impl Head {
+    fn of(facts: &Facts, index: &Index, queue: &Queue, place: PlaceInClass, line: usize) -> Self {
+        let senior = with_seniority(facts, index, place);
+        let aged = Reverse(senior.aged(&queue.settings, facts.now));
+        Self { aged, since: senior.since, id: place.id, line, ready_at: place.since }
+    }
+
     const fn band(&self) -> Reverse<u8> {
         Reverse(self.aged.0 / limits::BAND_WIDTH)
     }
@@ -195,14 +205,14 @@ impl<'a> Merge<'a> {
             && suits(&item.request, claim)
         {
             let places = btree_set::Iter::default();
-            let aged =
-                Reverse(PlaceInClass::of(item, since).aged(&facts.settings(name), facts.now));
+            let queue = facts.queues.get(name).copied().unwrap_or_default();
+            let head = Head::of(facts, index, &queue, PlaceInClass::of(item, since), 0);
             merge.lanes.push(Lane {
                 name,
-                queue: facts.queues.get(name).copied().unwrap_or_default(),
+                queue,
                 load: index.load(name),
                 lines: vec![Line { places, demand: &needs.demand, delay: Span(0), range: None }],
-                heads: BTreeSet::from([Head { aged, since, id: item.id, line: 0 }]),
+                heads: BTreeSet::from([head]),
             });
             merge.enqueue(0);
         }
@@ -300,8 +310,7 @@ impl<'a> Merge<'a> {
             self.decliner.is_none_or(|node| !self.facts.has_declined(node, place.id))
         };
         if let Some(place) = places.find(is_open) {
-            let aged = Reverse(place.aged(&lane.queue.settings, self.facts.now));
-            lane.heads.insert(Head { aged, since: place.since, id: place.id, line });
+            lane.heads.insert(Head::of(self.facts, self.index, &lane.queue, place, line));
         }
     }
 
@@ -382,7 +391,7 @@ impl<'a> Merge<'a> {
             if self.reserving.items.contains(&head.id) {
                 // It has had its turn.
                 self.advance(lane, head.line);
-            } else if self.facts.now.since(head.since) >= delay {
+            } else if self.facts.now.since(head.ready_at) >= delay {
                 return Some(Contender { lane, head, demand, range, has_reservation: false });
             }
             self.enqueue(lane);

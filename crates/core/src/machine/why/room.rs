@@ -5,6 +5,7 @@ use crate::command::FORMAT_10;
 use crate::id::{NodeId, WorkId};
 use crate::limits;
 use crate::machine::state::class::PlaceInClass;
+use crate::machine::state::line::with_seniority;
 use crate::queue::item::{Item, NewItem};
 use crate::queue::resources::{Demand, Reserved};
 use crate::queue::why::{Reason, Reservation};
@@ -60,6 +61,7 @@ impl Explainer<'_> {
         let machine = self.machine;
         let facts = &self.machine.facts;
         let band = |(request, place): (&NewItem, PlaceInClass)| {
+            let place = with_seniority(facts, &machine.index, place);
             place.aged(&facts.settings(&request.queue), facts.now) / limits::BAND_WIDTH
         };
         let waiting = machine.startable(id, node)?;

@@ -61,8 +61,7 @@ impl<'a> Merge<'a> {
             let Some(lane) = self.lanes.iter().position(|lane| *lane.name == request.queue) else {
                 continue;
             };
-            let aged = Reverse(place.aged(&self.lanes[lane].queue.settings, self.facts.now));
-            let head = Head { aged, since: place.since, id: place.id, line: 0 };
+            let head = Head::of(self.facts, self.index, &self.lanes[lane].queue, place, 0);
             let range = machine.range_of(place.id).map(|(_, range)| Rest {
                 place,
                 last: range.last,
@@ -192,8 +191,7 @@ impl<'a> Merge<'a> {
             let lane = &mut self.lanes[passed.lane];
             let mut rest = core::iter::from_fn(|| lane.lines[head.line].next(&machine.facts));
             let place = rest.find(|place| !items.contains(&place.id))?;
-            let aged = Reverse(place.aged(&lane.queue.settings, now));
-            head = Head { aged, since: place.since, id: place.id, ..head };
+            head = Head::of(self.facts, self.index, &lane.queue, place, head.line);
         }
         None
     }

@@ -164,3 +164,17 @@ fn a_home_that_is_busy_for_longer_than_a_move_is_not_waited_for() {
         assert_eq!(delays(&mut world), expected, "shards of {shard_seconds} s");
     }
 }
+
+#[test]
+fn shards_that_have_waited_long_do_not_overtake_their_trainer() {
+    for minutes in [6, 11, 40] {
+        let mut world = after_last_shard();
+        world.nodes = &[];
+        world.bench.now += minutes * 60_000;
+        world.add_gpu("a");
+        world.rest();
+        let (item, _) = world.bench.claim("a", 1)[0];
+        let run = &world.bench.machine.item(item).unwrap().origin().unwrap().run;
+        assert_eq!(run.as_str(), "t.g1.train", "after {minutes} min");
+    }
+}
