@@ -42,7 +42,8 @@ class Streams(unittest.TestCase):
         self.addCleanup(self.player.kill)
 
     def send(self, out, model, **more):
-        payload = {"seed": "7", "generation": "1", "games": "4", "model": model, "model_name": model, "out": out, **more}
+        payload = {"seed": "7", "generation": "1", "games": "4", "model": model, "model_name": model, "out": out}
+        payload.update(more)
         print(json.dumps({"id": out, "attempt": 1, "payload": payload}), file=self.player.stdin, flush=True)
 
     def reply(self):

@@ -93,7 +93,7 @@ class Training:
     - `generations`: the last generation, by default 10,000.
     - `archive`: keeps every shard, model and state in the cluster's object store. By default old ones are deleted.
     - `positions_min`: nothing trains before so many positions have been played or imported.
-    - `share_gpus`: the processes of `play`, `train` and `match` fit onto one GPU together, so none is ended for another.
+    - `share_gpus`: the processes of `play`, `train` and `match` fit onto one GPU together, and all stay loaded.
     - `env`: environment variables of all functions.
     - `spec`: any other fields of a Training's spec, such as `{"rating": {"pairs": 50}}`.
     """

@@ -90,7 +90,7 @@ class Stream:
         if not isinstance(yielded, Mapping) or "models" not in yielded:
             raise invalid("stream", f"must yield a dict such as {EXAMPLE}, not {yielded!r:.200}")
         if not saved.files_in(step.out):
-            raise invalid("stream", 'saved no file in the directory step.out before its yield; write to step.out / "NAME"')
+            raise invalid("stream", 'saved no file in step.out before its yield; write to step.out / "NAME"')
         numbers = {name: value for name, value in yielded.items() if name != "models"}
         result = metrics.result_of("stream", step._log, numbers)
         if "games" not in result:
