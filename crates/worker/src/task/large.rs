@@ -135,6 +135,8 @@ pub(super) async fn fit_pair(
 pub(super) async fn file_with(text: String, log: &Path) -> io::Result<File> {
     let path = log.with_extension(LONG_LINE_EXTENSION);
     let writing = tokio::task::spawn_blocking(move || {
+        // A reply that just fits a result has been spilled too.
+        let _usually_missing = take_spilled(&path);
         let file = unnamed_file(&path)?;
         file.write_all_at(text.as_bytes(), 0).map(|()| file)
     });
@@ -203,4 +205,20 @@ fn copy(
     let bytes = file.stream_position()?;
     file.rewind()?;
     Ok((file, bytes, fields))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The supervisor also spills a reply that is just short enough for a result.
+    #[tokio::test]
+    async fn a_file_is_made_beside_a_spilled_line() {
+        let directory = tempfile::tempdir().unwrap();
+        let log = directory.path().join("w1.1.log");
+        std::fs::write(log.with_extension(LONG_LINE_EXTENSION), "the reply").unwrap();
+        let file = file_with("games".to_owned(), &log).await.unwrap();
+        assert_eq!(io::read_to_string(file).unwrap(), "games");
+        assert_eq!(std::fs::read_dir(directory.path()).unwrap().count(), 0);
+    }
 }
