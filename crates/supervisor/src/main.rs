@@ -403,6 +403,9 @@ impl Supervisor {
             && let Some(end) = running.tree.reap()?
         {
             running.streams.pass_rest(&mut self.output);
+            if !running.has_task && running.tree.has_failed() {
+                self.output.note_end_after_reply(end);
+            }
             if running.reply.is_none() {
                 self.output.finish();
                 // A program may end right after its reply, so these last bytes may complete one.

@@ -11,7 +11,9 @@ use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 
-use ringrift_supervisor::{Echo, LOG_BYTES_MAX, LONG_LINE_EXTENSION, SWITCHES_EXTENSION, Tail};
+use ringrift_supervisor::{
+    Echo, End, LOG_BYTES_MAX, LONG_LINE_EXTENSION, SWITCHES_EXTENSION, Tail,
+};
 use rustix::event::{PollFd, PollFlags};
 
 use crate::alarm::since_boot;
@@ -151,6 +153,22 @@ impl Output {
     /// It goes only to the log, so it is no part of a result or an error.
     pub(crate) fn add_notice(&mut self, notice: &str) {
         self.keep(Pipe::Stderr, notice.as_bytes());
+    }
+
+    /// No task reports such an end, and a crash may print nothing.
+    pub(crate) fn note_end_after_reply(&mut self, end: End) {
+        let cause = match end {
+            End::Exited { code } => format!("exit code {code}"),
+            End::Signalled { signal } => format!("signal {signal}"),
+            End::Memory { .. } => "too much memory in use".to_owned(),
+            End::Processes { .. } => "too many processes".to_owned(),
+            End::Late => return,
+        };
+        if self.outlasts_reply {
+            self.add_notice(&format!(
+                "[ringrift: the player ended between two tasks with {cause}]\n"
+            ));
+        }
     }
 
     fn keep(&mut self, pipe: Pipe, bytes: &[u8]) {

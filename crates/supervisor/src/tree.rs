@@ -19,6 +19,7 @@ pub(crate) struct ProcessTree {
     is_ending: bool,
     is_late: bool,
     is_paused: bool,
+    has_ended_by_itself: bool,
     /// Its use of the machine that was too much.
     excess: Option<End>,
     control_group: Option<ControlGroup>,
@@ -35,6 +36,7 @@ impl ProcessTree {
             is_ending: false,
             is_late: false,
             is_paused: false,
+            has_ended_by_itself: false,
             excess: None,
             control_group: None,
         }
@@ -55,6 +57,11 @@ impl ProcessTree {
 
     pub(crate) fn group(&self) -> i32 {
         self.group.as_raw_nonzero().get()
+    }
+
+    /// Whether it has ended by itself, or was killed for using too much.
+    pub(crate) fn has_failed(&self) -> bool {
+        self.has_ended_by_itself || self.excess.is_some()
     }
 
     /// Whether it was killed because its time was over.
@@ -139,6 +146,7 @@ impl ProcessTree {
             match rustix::process::wait(WaitOptions::NOHANG) {
                 Ok(Some((pid, status))) if pid == self.group => {
                     self.status = Some(status);
+                    self.has_ended_by_itself = !self.is_ending && !self.is_in_grace;
                     if self.is_in_grace || self.is_terminated() {
                         continue;
                     }

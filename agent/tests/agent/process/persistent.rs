@@ -368,3 +368,15 @@ async fn the_output_of_a_streaming_player_after_its_reply_is_in_that_tasks_log()
     wait_until(|| log("w2").contains("after w2")).await;
     assert_eq!(log("w1"), "at w1\nafter w1\n");
 }
+
+#[tokio::test]
+async fn the_log_tells_that_a_streaming_player_has_died_between_tasks() {
+    let bench = Bench::new();
+    let script =
+        SERVES.replace("\ndone", "\n  until [ -e go ]; do sleep 0.01; done; kill -9 $$\ndone");
+    let residency = Residency::of(TrainingPart { streams: true, ..part("play") });
+    done(&Attempt { residency: Some(residency), ..bench.task("w1", &script) }).await;
+    std::fs::write(bench.at("go"), "").unwrap();
+    let log = || std::fs::read_to_string(bench.at("w1.log")).unwrap();
+    wait_until(|| log().contains("ended between two tasks with signal 9")).await;
+}
