@@ -11,6 +11,7 @@ use alloc::vec::Vec;
 use super::{Generation, Stage, Training};
 use crate::data::BlobId;
 use crate::id::RunId;
+use crate::queue::item::Item;
 use crate::time::Moment;
 
 impl Generation {
@@ -45,6 +46,14 @@ impl Training {
         }
         let champion = self.champion()?;
         Some((champion, self.digest(champion)?))
+    }
+
+    /// The seed of one claim of a streamed shard. The player of a failed attempt may play on, so the next attempt must not give
+    /// its seed to a second player.
+    #[must_use]
+    #[expect(clippy::cast_possible_truncation, reason = "the low bits tell near items apart")]
+    pub fn seed_to_stream(&self, item: &Item) -> u64 {
+        self.spec.seed_of(Stage::Play, item.deliveries, item.id.0 as u32)
     }
 
     /// The time of the last rollback or `retrain`. The games that were in flight then may be those of a discarded model.

@@ -27,6 +27,7 @@ impl Machine {
         let own = [
             impassable_gate(training),
             self.unused_gpus(training),
+            interrupted_streams(training),
             missing_positions(training),
             missing_metrics(training),
             divergence(training),
@@ -122,6 +123,17 @@ fn impassable_gate(training: &Training) -> Option<String> {
     Some(format!(
         "no model can pass the gate: one that wins every game needs {needed} pairs, but gate.stop.pairs_max is {most}; raise it, or set gate.mode to not_worse"
     ))
+}
+
+fn interrupted_streams(Training { spec, .. }: &Training) -> Option<String> {
+    let play = &spec.play.needs;
+    let train = &spec.train.needs;
+    let need_gpus = play.demand.gpus_wanted_milli() > 0 && train.demand.gpus_wanted_milli() > 0;
+    let share_nodes = play.labels == train.labels
+        && pool::among(&play.capabilities) == pool::among(&train.capabilities);
+    (spec.streams && !spec.shares_gpus && need_gpus && share_nodes).then(|| {
+        "the trainer ends the streaming player on its GPU, whose games in flight are then lost; set share_gpus if both fit into one GPU's memory".to_string()
+    })
 }
 
 fn missing_positions(training: &Training) -> Option<String> {

@@ -98,7 +98,7 @@ fn of_array(shared: &Payload, index: u32) -> ExactJson {
 
 fn part(machine: &Machine, run: &Run, origin: &Origin, item: &Item) -> Option<ExactJson> {
     let spec = &run.spec;
-    let assigned = |process| ExactJson::of(&warm::assign(machine, run, origin, process));
+    let assigned = |process| ExactJson::of(&warm::assign(machine, run, origin, item, process));
     match spec {
         RunSpec::Job(job) => Some(assigned(task(job, origin))),
         RunSpec::Gauntlet(_) | RunSpec::Tournament(_) if spec.has_own_runner() => {

@@ -51,13 +51,17 @@ pub(super) fn assign(
     machine: &Machine,
     run: &Run,
     origin: &Origin,
+    item: &Item,
     mut process: ProcessSpec,
 ) -> ProcessSpec {
     if process.payload.is_none() {
         return process;
     }
     let training = machine.training_of_run(run);
-    if let Some((model, digest)) = training.and_then(|training| training.model_to_stream(&run.id)) {
+    if let Some(training) = training
+        && let Some((model, digest)) = training.model_to_stream(&run.id)
+    {
+        process.env.insert("RINGRIFT_SEED".to_owned(), training.seed_to_stream(item).to_string());
         process.env.insert("RINGRIFT_MODEL".to_owned(), DataWord::Input(digest).to_string());
         process.env.insert("RINGRIFT_MODEL_NAME".to_owned(), format!("g{model}"));
     }

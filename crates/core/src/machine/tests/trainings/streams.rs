@@ -107,3 +107,34 @@ fn retrain_goes_by_the_models_that_have_played() {
     world.change(order).unwrap();
     assert!(world.training().generations[2].is_excluded);
 }
+
+#[test]
+fn no_two_claims_of_shards_have_the_same_seed() {
+    let mut world = Loop::new(streaming(1), 1);
+    world.until(|training| training.has_run(Stage::Play, 1));
+    let mut seeds = BTreeSet::new();
+    for _ in 0..6 {
+        while world.held.is_empty() {
+            world.feed();
+        }
+        let (work_id, token) = world.held.remove(0);
+        let item = world.bench.machine.item(work_id).unwrap();
+        assert!(seeds.insert(world.training().seed_to_stream(item)));
+        world.bench.apply(Command::Release { work_id, token, delay: Span(0) }).unwrap();
+    }
+}
+
+#[test]
+fn a_trainer_that_would_end_a_player_is_warned_of() {
+    for (shares_gpus, has_own_nodes, expected) in
+        [(false, false, true), (true, false, false), (false, true, false)]
+    {
+        let mut spec = TrainingSpec { shares_gpus, ..streaming(1) };
+        spec.play.needs.demand.gpu_milli = 1_000;
+        spec.train.needs.demand.gpu_milli = 1_000;
+        if has_own_nodes {
+            spec.train.needs.labels.insert("role".into(), "train".into());
+        }
+        assert_eq!(Loop::new(spec, 1).warnings().contains("share_gpus"), expected);
+    }
+}
