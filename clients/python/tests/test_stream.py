@@ -79,6 +79,11 @@ class Streams(unittest.TestCase):
         self.assertIn("result", self.hand_in("a", "g0"))
         self.assertRegex(self.hand_in("b", "g0")["error"], r"MemoryError: on the GPU \(stream.py, line \d+\)")
 
+    def test_a_spec_that_does_not_stream_is_named_as_the_cause(self):
+        self.start()
+        print(json.dumps({"id": "a", "attempt": 1, "payload": {"model": "g0"}}), file=self.player.stdin, flush=True)
+        self.assertIn("set play.stream to true", self.reply()["error"])
+
     def test_a_trial_streams_two_shards_and_prepares_them(self):
         ended = subprocess.run(self.command("try"), capture_output=True, text=True, check=False)
         self.assertRegex(ended.stdout, r"(?s)play .*play .*prepare .*rows.json.*train .*rows=(\d+)  total=\1\n")
@@ -91,6 +96,7 @@ class Streams(unittest.TestCase):
             ('"models": models', '"models": name', "names from step.champion()"),
             ('{"games": len(finished), ', "{", "must count the games"),
             ('(step.out / "games.json").write_text', "str", "saved no file"),
+            ('(step.out / "games.json").write_text', '(file := open(step.out / "a", "w")).write', "must close a"),
             ("finished = []\n\n\n", "return\n\n\n", "must play for ever"),
             ("            yield {", "            return {", "must be a generator"),
             ("@loop.stream\ndef play(step)", "@loop.play\ndef play(model, step)", "needs @loop.stream"),

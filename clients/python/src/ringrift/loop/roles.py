@@ -42,6 +42,8 @@ class Roles:
             return self._train(payload) if "model" in payload else self._prepare(payload)
         if "model_name" in payload:
             return self._hand_in(payload)
+        if "model" in payload and self._loop.stream.function:
+            raise invalid("stream", "cannot play single shards; set play.stream to true, or use @loop.play")
         if "model" in payload:
             return self._play(payload)
         return produce(self._loop.init, Step("init", **self._fields(payload)))

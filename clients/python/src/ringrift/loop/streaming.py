@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import os
 import shutil
+import stat
 from collections.abc import Generator, Iterable, Mapping
+from contextlib import suppress
 from pathlib import Path
 from typing import Any, Callable
 
@@ -16,6 +18,17 @@ Payload = Mapping[str, Any]
 
 DIRECTORY_VARIABLE = "RINGRIFT_STREAM"
 EXAMPLE = '{"games": 64, "positions": 5000, "models": ["g6", "g7"]}'
+
+
+def open_file_in(directory: Path) -> Path | None:
+    """A file there that this process has open for writing. Only Linux tells."""
+    for descriptor in Path("/proc/self/fd").glob("*"):
+        # Other threads may close theirs meanwhile.
+        with suppress(OSError):
+            file = Path(os.readlink(descriptor))
+            if descriptor.lstat().st_mode & stat.S_IWUSR and directory.resolve() in file.parents:
+                return file
+    return None
 
 
 class Stream:
@@ -91,6 +104,8 @@ class Stream:
             raise invalid("stream", f"must yield a dict such as {EXAMPLE}, not {yielded!r:.200}")
         if not saved.files_in(step.out):
             raise invalid("stream", 'saved no file in step.out before its yield; write to step.out / "NAME"')
+        if file := open_file_in(step.out):
+            raise invalid("stream", f"must close {file.name} before its yield, since step.out is then moved away")
         numbers = {name: value for name, value in yielded.items() if name != "models"}
         result = metrics.result_of("stream", step._log, numbers)
         if "games" not in result:
