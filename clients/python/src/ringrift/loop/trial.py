@@ -166,7 +166,7 @@ class Trial:
 
 
 def show(role: str, began: float, *details: str) -> None:
-    print(f"{role:<5} {time.monotonic() - began:6.2f} s", *details, sep="  ")
+    print(f"{role:<7} {time.monotonic() - began:6.2f} s", *details, sep="  ")
 
 
 def listing(directory: Path) -> str:
