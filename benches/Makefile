@@ -21,10 +21,10 @@ bench-games: wheel ## one-second games of Stockfish through three agents, beside
 	@tests/scripts/packages python3-venv stockfish
 	@tests/scripts/programs/run $(TARGET)/wheel benches/games.py docs/benchmarks/games.md
 
-bench-training: wheel debug ## the delays of a Training, the errors of its gate, large ratings, five demos, batched matches, leagues, and self-play beside Ray (needs micromamba), then their page
+bench-training: wheel debug ## the delays of a Training, the errors of its gate, large ratings, five demos, batched matches, useful GPU time, leagues, and self-play beside Ray (needs micromamba), then their page
 	@tests/scripts/packages python3-venv util-linux iproute2
 	packaging/build-static $(MACHINE) --bins -p hexzero
-	@tests/scripts/programs/run $(TARGET)/wheel benches/training.py docs/benchmarks/training.md $(DEBUG)/demo $(abspath $(STATIC))
+	@tests/scripts/programs/run $(TARGET)/wheel benches/training.py docs/benchmarks/training.md $(DEBUG)/demo $(abspath $(STATIC)) $$(tests/scripts/build-previous --static)
 
 bench-fleet: wheel drivers ## up to 2,000 simulated workers under faults, 400 real agents in overload, 100 in a burst and beside HyperQueue, then their page
 	@tests/scripts/packages python3-venv

@@ -17,6 +17,7 @@ import time
 from pathlib import Path
 from typing import Callable, Dict, Iterator, List, Tuple
 
+import gpus
 import league
 import loops
 import ringrift
@@ -133,8 +134,8 @@ def demonstration(demo: str, programs: str) -> Iterator[Row]:
 
 
 def main() -> None:
-    if len(sys.argv) != 4:
-        raise SystemExit("usage: training.py PAGE DEMO PROGRAMS")
+    if len(sys.argv) != 5:
+        raise SystemExit("usage: training.py PAGE DEMO PROGRAMS PREVIOUS_PROGRAMS")
     rows: List[str] = []
 
     def add(*found: Row) -> None:
@@ -147,7 +148,7 @@ def main() -> None:
         add(*delays(agents))
         add(*ratings(agents))
         add(*gates(agents))
-    add(*demonstration(*sys.argv[2:]))
+    add(*demonstration(*sys.argv[2:4]))
     gate = subprocess.check_output([sys.executable, Path(loops.__file__).with_name("demo_jax.py"), "--gate-pairs=768"], text=True)
     add(("the gate of `examples/pgx`, with and without batches", gate.strip()))
     command = [Path(loops.__file__).with_name("run-torch"), sys.argv[3], Path(__file__).with_name("selfplay.py"), "--rounds=3"]
@@ -168,6 +169,7 @@ No file crosses a real network.
 |---|---|
 {table}
 
+{gpus.section(*map(Path, sys.argv[3:]))}
 {league.section()}
 {selfplay}"""
     )
