@@ -68,7 +68,7 @@ site: ## the documents as a site, in target/site
 	@packaging/site $(TARGET)/site
 
 ##@ Longer checks
-.PHONY: verify test-full sim chaos jax spot soak gossip slurm azurite systemd browser receivers releases installs empty-root
+.PHONY: verify test-full sim chaos jax katago spot soak gossip slurm azurite systemd browser receivers releases installs empty-root
 
 verify: ## format, lints, rules, generated files, licences, documentation; writes nothing
 	@tests/scripts/all verify
@@ -90,6 +90,10 @@ chaos: ## real agents under faults and load, ten minutes each with three and fiv
 
 jax: test-wheel ## three generations of examples/pgx, AlphaZero in JAX, on three agents
 	@tests/scripts/programs/run $(TARGET)/test-wheel tests/scripts/programs/demo_jax.py
+
+katago: debug ## examples/katago through two killed machines; the real scripts with KATAGO=CHECKOUT, else stand-ins (needs micromamba and root)
+	@engine=$$(tests/scripts/conda-package katago 1.16.4) && PATH=$$PATH:$$engine \
+	  tests/scripts/programs/run-torch $(DEBUG) tests/scripts/programs/katago.py $(DEBUG) $(KATAGO)
 
 spot: static ## a Training and long tasks for ten minutes while all machines vanish, then a restore from the store
 	@tests/scripts/packages python3
@@ -149,7 +153,7 @@ e2e-platform: tools image debug ## Argo CD and Flux install the charts and wait 
 	@tests/scripts/packages git redis-server iptables && tests/scripts/cluster/build-kubernetes neighbours >/dev/null && tests/scripts/cluster/build-platform >/dev/null
 	$(LONG_TESTS) e2e::beyond_ci::platform
 
-e2e-training: tools image debug ## a Training in pods, through an outage of the API server and a drained node; the OpenSpiel example, changed by kubectl apply (needs micromamba)
+e2e-training: tools image debug ## a Training in pods, through an outage of the API server and a drained node; the OpenSpiel example, changed by kubectl apply; a stream that shares a pod's GPU (needs micromamba)
 	packaging/build-static $(MACHINE) --bins -p hexzero
 	$(LONG_TESTS) e2e::beyond_ci::training
 
