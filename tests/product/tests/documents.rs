@@ -37,6 +37,7 @@ const DOCUMENTS: &[&str] = &[
     "docs/guides/custom-games.md",
     "docs/guides/training.md",
     "docs/guides/training-python.md",
+    "docs/guides/full-gpus.md",
     "docs/guides/tuning.md",
     "docs/guides/ratings.md",
     "docs/guides/data.md",
