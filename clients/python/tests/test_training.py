@@ -74,8 +74,8 @@ class Trainings(WithFile):
         self.assertEqual(gate(), gate(("@loop.match", f"@loop.match(batch=14)\ndef many(games, step): {body}")))
 
     def test_a_stream_is_prepared_and_its_shards_name_their_models(self):
-        self.file.write_text(STREAM.read_text())
-        training = self.finished({"lag": 0})
+        self.file.write_text(STREAM.read_text().replace("generations=3", "generations=3, spec={'lag': 0}"))
+        training = self.finished({})
         generations = training.status()["generations"]
         self.assertEqual([generation["players"][-1] for generation in generations[1:]], [0, 1, 2])
         self.assertEqual(generations[2]["players"], [0, 1])

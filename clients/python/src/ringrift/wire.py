@@ -719,6 +719,7 @@ class Program(_Program, total=False):
     persistent: bool
     resources: Resources
     state: bool
+    stream: bool
     timeout_seconds: Optional[int]
 
 
@@ -826,6 +827,7 @@ class TrainingSpec(_TrainingSpec, total=False):
     on_disconnect: Optional[Disconnect]
     order: TrainingOrder
     output: List[str]
+    prepare: Optional[Program]
     priority: Optional[int]
     rating: RatingSpec
     react: React
@@ -833,6 +835,7 @@ class TrainingSpec(_TrainingSpec, total=False):
     seed_bits: Optional[int]
     settings: Dict[str, Any]
     setup: Optional[str]
+    share_gpus: bool
     upload: Optional[str]
     when: Optional[When]
     window: Window
@@ -911,6 +914,7 @@ class Submit(_Submit, total=False):
     cluster_id: Optional[str]
     owner: Optional[str]
     pool: Optional[str]
+    prepare_pool: Optional[str]
     queue: str
     train_pool: Optional[str]
 
