@@ -34,6 +34,8 @@ const LOOK_INTERVAL_MAX: Duration = Duration::from_secs(1);
 /// Largest number of bytes by which a disk fills up in a millisecond: 4 GiB in a second, as the fastest
 /// drives do.
 const FILLED_IN_MS_MAX: u64 = 4 * 1024 * 1024;
+/// Retries of a write to a full disk. They last for three of the longest pauses between two looks.
+const WRITE_RETRIES: u32 = 60;
 const RESERVE: &str = "reserve";
 
 /// The next action for the reserve.
@@ -194,6 +196,18 @@ pub(super) fn for_snapshot(directory: &Path) -> u64 {
 /// Whether an error means that the disk or this agent's quota is full.
 pub(super) fn is_full(error: &io::Error) -> bool {
     matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
+}
+
+/// Repeats a write while the disk is full. A task can fill it between two looks, and the next one gives up the reserve. This
+/// blocks. It must not repeat an `fsync`, whose failure may have discarded the data.
+pub(super) fn despite_full_disk<T>(mut write: impl FnMut() -> io::Result<T>) -> io::Result<T> {
+    for _ in 0..WRITE_RETRIES {
+        match write() {
+            Err(error) if is_full(&error) => std::thread::sleep(LOOK_INTERVAL_MIN),
+            written => return written,
+        }
+    }
+    write()
 }
 
 /// Deletes the reserve if the disk is full, before anything is written at start.

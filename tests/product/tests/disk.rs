@@ -175,6 +175,20 @@ async fn a_full_disk_refuses_new_work_and_lets_work_end() {
 }
 
 #[tokio::test]
+async fn a_disk_that_fills_between_two_looks_stops_nothing() {
+    let dir = tempfile::tempdir().unwrap();
+    let disk = SmallDisk::mount(dir.path().join("small"));
+    let agent = Agent::start(&disk.path).await;
+    // Its entry needs new blocks.
+    let result = json!({ "text": "x".repeat(10_000) });
+    agent.add().await.unwrap();
+    let held = agent.claim().await;
+    disk.fill(0);
+    let body = json!({ "work_id": held["work_id"], "token": held["token"], "result": result });
+    agent.post("/work/complete", &body).await.unwrap();
+}
+
+#[tokio::test]
 async fn a_snapshot_that_does_not_fit_stops_nothing() {
     let dir = tempfile::tempdir().unwrap();
     let disk = SmallDisk::mount(dir.path().join("small"));

@@ -11,6 +11,7 @@ use crate::log::Done;
 use crate::log::index::LogSummary;
 use crate::log::wal::record::{FRAME_ALIGN, FRAME_HEAD_BYTES, Seal, SegmentHead};
 use crate::log::wal::segments::Segments;
+use crate::room;
 
 /// Bytes that wait for the disk before appends block: a hung disk must not become unbounded memory.
 const QUEUE_BYTES_MAX: usize = 64 * 1024 * 1024;
@@ -282,9 +283,9 @@ fn write(
         *file = segments.begin(frame.segment)?;
         let mut bytes = head.encode();
         bytes.extend_from_slice(&frame.bytes);
-        file.write_all_at(&bytes, 0)?;
+        room::despite_full_disk(|| file.write_all_at(&bytes, 0))?;
     } else {
-        file.write_all_at(&frame.bytes, frame.offset)?;
+        room::despite_full_disk(|| file.write_all_at(&frame.bytes, frame.offset))?;
     }
     file.sync_data()
 }

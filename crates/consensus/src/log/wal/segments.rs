@@ -16,6 +16,7 @@ use ringrift_system::lock::FileLock;
 use rustix::fs::statvfs;
 
 use crate::log::lock_directory;
+use crate::room;
 
 /// Files kept for what comes. A purge frees a few at once, and they last until the next one: what is worth
 /// a snapshot, with what the last replica waits longer, is six of them.
@@ -129,7 +130,8 @@ impl Segments {
             fs::rename(&spare, &path)?;
         }
         let mut options = OpenOptions::new();
-        let file = options.read(true).write(true).create(true).truncate(false).open(&path)?;
+        options.read(true).write(true).create(true).truncate(false);
+        let file = room::despite_full_disk(|| options.open(&path))?;
         File::open(&self.path)?.sync_all()?;
         let file = Arc::new(file);
         self.lock().files.insert(number, Arc::clone(&file));
