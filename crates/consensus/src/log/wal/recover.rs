@@ -36,6 +36,9 @@ pub(super) fn recover(segments: &Segments) -> io::Result<Option<Recovered>> {
     let mut recovered: Option<Recovered> = None;
     for (at, number) in numbers.iter().enumerate() {
         let is_last = at + 1 == numbers.len();
+        if recovered.as_ref().is_some_and(|log| log.tail.segment.checked_add(1) != Some(*number)) {
+            return Err(damaged(segments, *number, 0, "the segment before it is missing"));
+        }
         let bytes = Bytes::from(segments.read(*number)?);
         let head = SegmentHead::decode(&bytes).filter(|head| {
             head.segment == *number && recovered.as_ref().is_none_or(|it| it.salt == head.salt)
@@ -93,9 +96,6 @@ fn never_began(bytes: &Bytes, number: u64, before: Option<&Recovered>) -> bool {
 /// Whether a segment continues the log before it.
 fn follows(segments: &Segments, log: &Recovered, head: &SegmentHead) -> io::Result<()> {
     let Tail { segment, offset } = log.tail;
-    if segment.checked_add(1) != Some(head.segment) {
-        return Err(damaged(segments, head.segment, 0, "the segment before it is missing"));
-    }
     if offset != head.previous_end {
         let problem = format!("its flushes ended at byte {}", head.previous_end);
         return Err(damaged(segments, segment, offset, &problem));

@@ -250,6 +250,15 @@ fn a_missing_segment_is_noticed() {
 }
 
 #[test]
+fn a_missing_segment_is_noticed_before_one_without_its_head() {
+    let directory = tempfile::tempdir().unwrap();
+    let (segment, _) = written(directory.path());
+    fs::write(segment.with_file_name(format!("{:016x}.segment", 3)), []).unwrap();
+    let error = Wal::open(directory.path()).unwrap_err();
+    assert!(error.to_string().contains("the segment before it is missing"), "{error}");
+}
+
+#[test]
 fn files_are_used_again_and_their_old_content_is_nothing() {
     let directory = tempfile::tempdir().unwrap();
     let mut log = Wal::with_segments(directory.path(), 512).unwrap();
@@ -358,7 +367,8 @@ impl Model {
     }
 }
 
-/// The segments of a log as a crash would leave them. One that is retired meanwhile is not needed.
+/// The segments of a log as a crash would leave them. One that is retired meanwhile is not needed,
+/// but it leaves a gap if an older one was copied already.
 fn copy(from: &Path) -> tempfile::TempDir {
     let to = tempfile::tempdir().unwrap();
     for file in segments(from) {
