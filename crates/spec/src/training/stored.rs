@@ -313,13 +313,18 @@ impl TrainingSpec {
         let play = &self.play;
         let is_that_of_players =
             !self.streams && play.task == job.task && play.needs.demand == job.needs.demand;
-        let uses_gpus = |job: &JobSpec| job.needs.demand.gpus_wanted_milli() > 0;
-        let loses_gpu_to_players = !self.shares_gpus
-            && uses_gpus(job)
-            && uses_gpus(play)
-            && play.needs.labels == job.needs.labels
-            && play.needs.capabilities == job.needs.capabilities;
-        job.task.persistent && !is_that_of_players && !loses_gpu_to_players
+        job.task.persistent && !is_that_of_players && !self.competes_with_players(job)
+    }
+
+    /// Whether a program and the players end each other to get a GPU.
+    #[must_use]
+    pub fn competes_with_players(&self, job: &JobSpec) -> bool {
+        let play = &self.play.needs;
+        let other = &job.needs;
+        let need_gpus = play.demand.gpus_wanted_milli() > 0 && other.demand.gpus_wanted_milli() > 0;
+        let share_nodes = play.labels == other.labels
+            && pool::among(&play.capabilities) == pool::among(&other.capabilities);
+        need_gpus && share_nodes && !self.shares_gpus
     }
 
     /// The programs of each generation: the player's first.

@@ -126,12 +126,7 @@ fn impassable_gate(training: &Training) -> Option<String> {
 }
 
 fn interrupted_streams(Training { spec, .. }: &Training) -> Option<String> {
-    let play = &spec.play.needs;
-    let train = &spec.train.needs;
-    let need_gpus = play.demand.gpus_wanted_milli() > 0 && train.demand.gpus_wanted_milli() > 0;
-    let share_nodes = play.labels == train.labels
-        && pool::among(&play.capabilities) == pool::among(&train.capabilities);
-    (spec.streams && !spec.shares_gpus && need_gpus && share_nodes).then(|| {
+    (spec.streams && spec.competes_with_players(&spec.train)).then(|| {
         "the trainer ends the streaming player on its GPU, whose games in flight are then lost; set share_gpus if both fit into one GPU's memory".to_string()
     })
 }
