@@ -96,8 +96,8 @@ impl Frozen {
     #[must_use]
     pub fn live_blobs(&self) -> BTreeSet<BlobId> {
         let facts = &self.facts;
-        let mut roots = self.result_blobs();
         let spent = self.spent_inputs();
+        let mut roots = self.result_blobs(&spent);
         for (id, run) in &facts.runs {
             roots.extend(run.inputs().filter(|input| spent.get(id) != Some(input)));
             // The spec names only the newest snapshot of the run's code.
@@ -117,7 +117,7 @@ impl Frozen {
     /// The live blobs whose loss costs work: all but logs, the files of failed tasks, and the inputs of runs that have ended.
     #[must_use]
     pub fn valuable_blobs(&self) -> BTreeSet<BlobId> {
-        let mut roots = self.result_blobs();
+        let mut roots = self.result_blobs(&self.spent_inputs());
         for run in self.facts.runs.values() {
             if run.outcome.is_none() {
                 roots.extend(run.inputs());
@@ -162,10 +162,9 @@ impl Frozen {
     }
 
     /// The products of all runs, the blobs that Trainings keep, and all recorded output files, without their parts.
-    fn result_blobs(&self) -> Vec<BlobId> {
+    fn result_blobs(&self, spent: &BTreeMap<RunId, BlobId>) -> Vec<BlobId> {
         let facts = &self.facts;
         let mut results = Vec::new();
-        let spent = self.spent_inputs();
         for (id, run) in &facts.runs {
             results.extend(run.products().filter(|product| spent.get(id) != Some(product)));
         }
