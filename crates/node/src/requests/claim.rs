@@ -281,9 +281,7 @@ impl Requests {
     ) -> Result<Vec<Arc<Item>>, Failure> {
         self.admit_claimer(slot, &claim)?;
         let replica = self.replica()?;
-        let must_wait = |machine: &Machine| {
-            !wait.is_zero() && machine.nodes_in_handover().contains_key(&claim.node)
-        };
+        let must_wait = |machine: &Machine| !wait.is_zero() && machine.is_in_handover(&claim.node);
         let has_reply = |machine: &Machine| {
             machine.claimable(&claim) && !must_wait(machine) || slot.is_answered(machine)
         };

@@ -19,6 +19,16 @@ impl Machine {
     /// the time at which that wait ends in any case.
     #[must_use]
     pub fn nodes_in_handover(&self) -> BTreeMap<&NodeId, Moment> {
+        self.handovers(|_| true)
+    }
+
+    /// Whether a node is one of [`Self::nodes_in_handover`]. Only Trainings for which it has just worked are planned for that.
+    #[must_use]
+    pub fn is_in_handover(&self, node: &NodeId) -> bool {
+        !self.handovers(|other| other == node).is_empty()
+    }
+
+    fn handovers(&self, is_wanted: impl Fn(&NodeId) -> bool) -> BTreeMap<&NodeId, Moment> {
         let mut nodes = BTreeMap::new();
         for training in self.facts.trainings.values() {
             let play = &training.spec.play.needs.demand;
@@ -27,7 +37,8 @@ impl Machine {
             }
             let recent = training.children.iter().filter(|(_, (of, _))| *of >= training.settled);
             let runs = recent.filter_map(|(id, (_, submitted))| self.child(id, *submitted));
-            let mut ends = runs.clone().filter_map(|run| self.last_node_of(run)).peekable();
+            let ends = runs.clone().filter_map(|run| self.last_node_of(run));
+            let mut ends = ends.filter(|(node, _)| is_wanted(node)).peekable();
             if ends.peek().is_some() && self.is_about_to_queue(training, runs) {
                 nodes.extend(ends);
             }

@@ -109,8 +109,9 @@ fn after_last_shard() -> Loop {
 fn the_gpu_of_the_last_shard_is_kept_until_the_trainer_is_queued() {
     let mut world = after_last_shard();
     world.nodes = &[];
+    assert!(!world.bench.machine.is_in_handover(&"b".parse().unwrap()));
     let mut steps = 0;
-    while !world.bench.machine.nodes_in_handover().is_empty() {
+    while world.bench.machine.is_in_handover(&"a".parse().unwrap()) {
         assert!(world.plan() || world.feed());
         steps += 1;
     }
