@@ -135,8 +135,6 @@ pub(super) async fn fit_pair(
 pub(super) async fn file_with(text: String, log: &Path) -> io::Result<File> {
     let path = log.with_extension(LONG_LINE_EXTENSION);
     let writing = tokio::task::spawn_blocking(move || {
-        // A reply that just fits a result has been spilled too.
-        let _usually_missing = take_spilled(&path);
         let file = unnamed_file(&path)?;
         file.write_all_at(text.as_bytes(), 0).map(|()| file)
     });
@@ -175,6 +173,8 @@ fn take_spilled(path: &Path) -> io::Result<File> {
 }
 
 fn unnamed_file(path: &Path) -> io::Result<File> {
+    // A reply that just fits a result has been spilled too.
+    let _usually_missing = std::fs::remove_file(path);
     let file = File::options().read(true).write(true).create_new(true).mode(0o600).open(path)?;
     std::fs::remove_file(path).map(|()| file)
 }
