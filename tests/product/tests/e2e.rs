@@ -157,7 +157,7 @@ mod beyond_ci {
 
     #[test]
     fn training_streams_and_takes_turns_in_one_pod() {
-        Lab::run(None, |lab| {
+        Lab::run(Some("pytorch"), |lab| {
             first_day::install(lab)?;
             training::a_stream_is_paused_for_the_trainer_of_its_pod(lab)
         })

@@ -5,10 +5,12 @@ use std::time::Duration;
 use ringrift_product::cluster::Observation;
 use serde_json::{Value, json};
 
-use crate::e2e::lab::{Checked, IMAGE, LIMIT, Lab, holds};
+use crate::e2e::lab::{Checked, LIMIT, Lab, holds};
 
 /// Sixteen generations on a machine that also has three nodes and the control plane.
 const WHOLE: Duration = Duration::from_secs(900);
+/// The only image with all of Python's standard library.
+const PYTORCH: &str = "docker.io/local/pytorch:1";
 
 pub(crate) fn an_outage_and_a_drain_change_no_model(lab: &Lab) -> Checked<()> {
     lab.show("anna apply --filename examples/hexzero/kubernetes.yaml")?;
@@ -57,8 +59,7 @@ pub(crate) fn an_outage_and_a_drain_change_no_model(lab: &Lab) -> Checked<()> {
 }
 
 pub(crate) fn pytorch_trains_in_an_automatic_pool(lab: &Lab) -> Checked<()> {
-    let template =
-        json!({ "image": "docker.io/local/pytorch:1", "command": ["python3", "/train.py"] });
+    let template = json!({ "image": PYTORCH, "command": ["python3", "/train.py"] });
     lab.apply("Job", "torch", &json!({ "template": template, "resources": { "memory": "1Gi" } }))?;
     lab.complete("rrj/torch")?;
     let output = lab.show("kubectl ringrift -n lab logs job/torch/0 | grep '^{'")?;
@@ -70,11 +71,11 @@ pub(crate) fn pytorch_trains_in_an_automatic_pool(lab: &Lab) -> Checked<()> {
 }
 
 pub(crate) fn the_openspiel_example_runs_and_is_changed(lab: &Lab) -> Checked<()> {
-    let printed = lab.shell(
+    let printed = lab.shell(&format!(
         "PATH=$(tests/scripts/programs/openspiel-env)/bin:$PATH PYTHONPATH=$PWD/clients/python/src \
          kubectl ringrift training manifest examples/openspiel/loop.py --id zero --json \
-         --image docker.io/local/pytorch:1",
-    )?;
+         --image {PYTORCH}",
+    ))?;
     let mut spec = serde_json::from_str::<Value>(&printed)?["spec"].take();
     spec["generation"] = json!({ "games": 4, "gamesPerShard": 4 });
     spec["rating"]["pairs"] = 2.into();
@@ -111,10 +112,13 @@ pub(crate) fn a_stream_is_paused_for_the_trainer_of_its_pod(lab: &Lab) -> Checke
     lab.cluster.add_gpus()?;
     let printed = lab.shell(&format!(
         "mkdir $STATE/turns; cp clients/python/tests/scripts/heap/stream.py tests/product/tests/e2e/turns.py $STATE/turns
-         PYTHONPATH=$PWD/clients/python/src kubectl ringrift training manifest $STATE/turns/turns.py --id turns --json --image {IMAGE}"
+         PYTHONPATH=$PWD/clients/python/src kubectl ringrift training manifest $STATE/turns/turns.py --id turns --json --image {PYTORCH}"
     ))?;
     lab.apply("Training", "turns", &serde_json::from_str::<Value>(&printed)?["spec"])?;
-    lab.wait("rrtr/turns", WHOLE, |status| holds(status, "Finished"))?;
+    let is_over =
+        |status: &Value| holds(status, "Finished") || status["reason"] == "NeedsAttention";
+    let end = lab.wait("rrtr/turns", LIMIT, is_over)?;
+    assert_eq!(end["state"], "Complete", "{}", end["message"]);
     assert_eq!(
         lab.show("anna get rrp --no-headers")?.lines().count(),
         2,
