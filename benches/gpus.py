@@ -30,7 +30,8 @@ class Case:
     title: str
     games_per_shard: int
     gpus: int = 4
-    generations: int = 8
+    generations: int = 16
+    """So many that one late shard at the end changes the share by little."""
     shares: bool = False
     streams: bool = False
     is_previous: bool = False
