@@ -30,6 +30,7 @@ use ringrift_telemetry::logging::{self, Format};
 use ringrift_trust::Trust;
 use ringrift_trust::pin::Pin;
 use ringrift_wire::tenancy::Nodes;
+use ringrift_worker::usage::Metering;
 use ringrift_worker::{AgentEnd, PodConfig, WorkerConfig};
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
@@ -96,6 +97,9 @@ pub struct RunnerArgs {
     /// Offer --gpus even if no driver of NVIDIA or AMD shows them
     #[arg(long, requires = "gpus")]
     assume_gpus: bool,
+    /// The price of the pod for an hour
+    #[arg(long, value_name = "AMOUNT", value_parser = ringrift_wire::usage::price)]
+    price: Option<f64>,
     /// Format of the log on standard error: text or json
     #[arg(long, value_name = "FORMAT", default_value_t)]
     log_format: Format,
@@ -182,6 +186,10 @@ async fn run_items(
         task_user: None,
         gpu_tasks,
         gpu_access,
+        metering: Metering {
+            price: args.price,
+            load_command: gpu_probe.as_ref().map(GpuProbe::load_command),
+        },
         pod: Some(of_image(&args)?),
         data: Some(data.clone()),
     };

@@ -3,6 +3,7 @@
 mod access;
 mod apply;
 mod autoscale;
+mod budget;
 mod cancel;
 mod change;
 pub(crate) mod checkpoint;
@@ -42,6 +43,7 @@ mod top;
 mod tournament;
 pub(crate) mod training;
 mod ui;
+mod usage;
 mod wait;
 mod why;
 
@@ -159,6 +161,10 @@ pub(crate) enum Command {
     Resume(RunId),
     /// Change the parallelism or the priority of a run while it is active.
     Update(change::Update),
+    /// Show or change the GPU hours and the cost at which a run pauses.
+    ///
+    /// A run that is paused at its budget is resumed if the new limits allow it.
+    Budget(budget::BudgetChange),
     /// Delete a finished run and its results, so that its id can be reused.
     #[command(visible_alias = "delete")]
     Forget(RunId),
@@ -171,6 +177,8 @@ pub(crate) enum Command {
     },
     /// List the nodes with their resources, reserved and in total.
     Nodes,
+    /// Show where the GPU hours, the CPU hours and the money went.
+    Usage(usage::UsageFlags),
     /// Inspect this machine.
     #[command(subcommand)]
     Node(nodes::OwnNode),
@@ -331,11 +339,13 @@ pub(crate) async fn carry_out(
         Command::Suspend(run) => change::suspend(connection, &run.run_id, true, json).await,
         Command::Resume(run) => change::suspend(connection, &run.run_id, false, json).await,
         Command::Update(update) => change::update(connection, &update, json).await,
+        Command::Budget(change) => budget::run(connection, change, json).await,
         Command::Forget(run) => forget::run(connection, &run.run_id, json).await,
         Command::Events(events) => events::run(connection, &events, json).await,
         Command::Namespaces { command } => namespaces::run(connection, command, json).await,
         Command::Queues { command } => queues::run(connection, command, json).await,
         Command::Nodes => nodes::run(connection, json).await,
+        Command::Usage(flags) => usage::run(connection, flags, json).await,
         Command::Node(nodes::OwnNode::Probe) => nodes::probe().await,
         Command::Drain(drain) => drain::run(connection, &drain, json).await,
         Command::Undrain(node) => drain::undo(connection, &node.node_id, json).await,

@@ -167,6 +167,14 @@ pub(crate) fn written(result: io::Result<()>) {
     }
 }
 
+/// The error of the output itself, so that a closed pipe stays one.
+pub(crate) fn of_csv_writer(error: csv::Error) -> io::Error {
+    match error.kind() {
+        csv::ErrorKind::Io(cause) => io::Error::new(cause.kind(), error),
+        _ => error.into(),
+    }
+}
+
 /// Writes a file, and prints its name.
 pub(crate) fn file(path: &std::path::Path, bytes: &[u8]) -> Result<ExitCode, Failure> {
     std::fs::write(path, bytes)

@@ -6,7 +6,7 @@ use kube::{CustomResource, KubeSchema};
 use ringrift_spec::control;
 use ringrift_spec::job::manifest::labels;
 use ringrift_spec::manifest::number::Amount;
-use ringrift_spec::manifest::schema::{IMAGE, LABEL, NAME, amount};
+use ringrift_spec::manifest::schema::{IMAGE, LABEL, NAME, amount, decimal};
 use ringrift_spec::program::manifest::EnvVar;
 use ringrift_spec::resources::manifest::bytes;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
@@ -130,6 +130,10 @@ pub struct RunnerPoolSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 3_600))]
     pub grace_seconds: Option<i32>,
+    /// The price of one pod for an hour, such as `"1.25"`. `ringrift usage` then shows the cost of its tasks and of its idle time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "decimal")]
+    pub price: Option<Amount>,
     /// A LocalQueue of Kueue, which admits the pods.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 253), regex(pattern = NAME))]

@@ -11,8 +11,9 @@ use serde::{Deserialize, Serialize};
 use crate::status::Status;
 
 /// The fields of a spec that may change at any time.
-pub(crate) const CHANGING: [&str; 8] = [
+pub(crate) const CHANGING: [&str; 9] = [
     "activeDeadlineSeconds",
+    "budget",
     "deleteChampion",
     "parallelism",
     "pendingDeadlineSeconds",

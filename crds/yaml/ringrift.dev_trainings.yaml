@@ -106,6 +106,29 @@ spec:
                   RingRift never deletes them.
                 nullable: true
                 type: boolean
+              budget:
+                description: >-
+                  At one of these limits the work pauses and its tasks are stopped. It goes on
+                  when the limit is raised. Mutable.
+                nullable: true
+                properties:
+                  cost:
+                    description: Their cost, in the unit of the prices of nodes and pools.
+                    maxLength: 20
+                    maximum: 1000000000
+                    minimum: 0
+                    nullable: true
+                    pattern: ^[0-9]{1,9}(\.[0-9]{1,9})?$
+                    x-kubernetes-int-or-string: true
+                  gpuHours:
+                    description: GPU hours that its tasks may reserve, such as `100` or `"0.5"`.
+                    maxLength: 20
+                    maximum: 1000000000
+                    minimum: 0
+                    nullable: true
+                    pattern: ^[0-9]{1,9}(\.[0-9]{1,9})?$
+                    x-kubernetes-int-or-string: true
+                type: object
               candidate:
                 description: >-
                   The digest of an outside model. It is tested once, in place of the next model

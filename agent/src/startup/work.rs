@@ -17,6 +17,7 @@ use ringrift_node::local::gpus;
 use ringrift_node::local::spot::SpotNotices;
 use ringrift_node::settings::config::{Config, own_address};
 use ringrift_system::clock::Clock;
+use ringrift_worker::usage::Metering;
 use ringrift_worker::{AgentEnd, WorkerConfig};
 use tokio::sync::{mpsc, watch};
 
@@ -78,6 +79,10 @@ impl Work {
             idle_since: watch::Sender::default(),
             stand_in: None,
             gpu_access,
+            metering: Metering {
+                price: config.price,
+                load_command: probe.as_ref().map(GpuProbe::load_command),
+            },
             pod: None,
             data: None,
         };

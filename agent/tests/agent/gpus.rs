@@ -3,6 +3,8 @@
 //! `RINGRIFT_REAL_GPU=1` asks the real driver too, where there is a GPU.
 #![expect(clippy::unwrap_used, reason = "a test says what failed by failing")]
 
+mod usage;
+
 use std::fs::Permissions;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;

@@ -37,5 +37,6 @@ mod stream;
 mod tenancy;
 mod trainings;
 mod turnover;
+mod usage;
 mod views;
 mod work;

@@ -77,6 +77,7 @@ impl Bench {
             note: Vec::new(),
             checkpoint: Default::default(),
             residency: None,
+            metered: None,
         }
     }
 

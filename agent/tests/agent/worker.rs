@@ -67,6 +67,7 @@ impl Bench {
             pod: None,
             data: None,
             gpu_tasks: tokio::sync::mpsc::channel(1).0,
+            metering: Default::default(),
             gpu_access: tokio::sync::watch::channel(None).1,
         };
         let client = Client::new(&[address.to_string()], None, TIMEOUT).unwrap();

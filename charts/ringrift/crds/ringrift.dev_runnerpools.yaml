@@ -221,6 +221,16 @@ spec:
                 nullable: true
                 pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                 type: string
+              price:
+                description: >-
+                  The price of one pod for an hour, such as `"1.25"`. `ringrift usage` then shows
+                  the cost of its tasks and of its idle time.
+                maxLength: 20
+                maximum: 1000000000
+                minimum: 0
+                nullable: true
+                pattern: ^[0-9]{1,9}(\.[0-9]{1,9})?$
+                x-kubernetes-int-or-string: true
               priorityClassName:
                 description: The PriorityClass of the pods.
                 maxLength: 253

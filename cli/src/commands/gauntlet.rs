@@ -153,8 +153,9 @@ pub(crate) async fn run(
     json: bool,
 ) -> Result<ExitCode, Failure> {
     let file = args.file.as_deref().map(RunFile::read).transpose()?;
+    let budget = args.run.budget.over(file.as_ref().and_then(|file| file.budget));
     let (id, queue, given, spelling) = match file {
-        Some(RunFile { run_id, queue, spec: RunSpec::Gauntlet(spec), spelling }) => {
+        Some(RunFile { run_id, queue, budget: _, spec: RunSpec::Gauntlet(spec), spelling }) => {
             (run_id, queue, Some(spec), spelling)
         }
         Some(_) => {
@@ -180,7 +181,7 @@ pub(crate) async fn run(
             output::amount(count.into(), "pair")
         ));
     }
-    let submit = Submit::new(run_id.clone(), queue, RunSpec::Gauntlet(spec));
+    let submit = Submit { budget, ..Submit::new(run_id.clone(), queue, RunSpec::Gauntlet(spec)) };
     let submitted =
         submit::register(client, &submit, again).await.map_err(|it| respelled(it, &spelling))?;
     if detach {

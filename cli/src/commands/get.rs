@@ -10,6 +10,7 @@ use ringrift_wire::artifact::CheckpointStatus;
 use ringrift_wire::exact::ExactJson;
 use ringrift_wire::run::{FailureStatus, RunStatus};
 use ringrift_wire::task::{ResultPage, Task, TaskPage, TaskStatus};
+use ringrift_wire::usage::{UsageAmounts, UsageOfRun};
 use ringrift_wire::work::{ArrayProgress, AttemptUsage, Resources, WorkItem};
 use serde::Serialize;
 
@@ -225,6 +226,13 @@ async fn show_run(client: &Client, status: &RunStatus) {
     output::line(&format!("queue    {}", status.queue));
     if status.resources != Resources::default() {
         output::line(&format!("needs    {}", needs(status.resources)));
+    }
+    // Older agents lack the route, and the runs of a Training have no usage of their own.
+    if let Ok(usage) = client.get::<UsageOfRun>(&format!("/runs/{}/usage", status.run_id)).await {
+        if usage.amounts != UsageAmounts::default() {
+            output::line(&format!("used     {}", usage.amounts));
+        }
+        usage.budget.iter().for_each(|budget| output::line(&format!("budget   {budget}")));
     }
     output::line(&format!("phase    {}", status.phase));
     let is_job = !status.kind.has_games();

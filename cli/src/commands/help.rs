@@ -11,7 +11,7 @@ const GROUPS: &[(&str, &[&str])] = &[
         "Run work",
         &[
             "submit", "apply", "resolve", "wait", "cancel", "retry", "suspend", "resume", "update",
-            "forget",
+            "budget", "forget",
         ],
     ),
     (
@@ -20,7 +20,10 @@ const GROUPS: &[(&str, &[&str])] = &[
     ),
     ("Test and rate", &["gauntlet", "tournament", "fastchess", "games", "elo", "stats"]),
     ("Train and tune", &["training", "optimization", "data", "checkpoint"]),
-    ("Monitor", &["status", "top", "ui", "events", "nodes", "node", "notify", "doctor", "debug"]),
+    (
+        "Monitor",
+        &["status", "top", "ui", "events", "nodes", "node", "usage", "notify", "doctor", "debug"],
+    ),
     (
         "Administer",
         &[
@@ -48,6 +51,7 @@ const EXAMPLES: &[&str] = &[
     "ringrift cancel sweep1/13",
     "ringrift retry sweep1 --wait",
     "ringrift update sweep1 --parallelism 4 --priority 80",
+    "ringrift budget sweep1 --gpu-hours 200",
     "ringrift get sweep1 --json",
     "ringrift get sweep1 --provenance",
     "ringrift diff sweep1 sweep2",
@@ -69,6 +73,7 @@ const EXAMPLES: &[&str] = &[
     "ringrift training resume hex --generations 50",
     "ringrift optimization start -f tune.yaml --cwd . --wait",
     "ringrift data put model.bin --name baseline",
+    "ringrift usage --by day,submitter --since 2027-01-01 --csv",
     "ringrift doctor --node gpu-3",
     "ringrift doctor --local -- --listen 10.0.0.1:8770",
     "ringrift queues set research --weight 2 --max-running 16",

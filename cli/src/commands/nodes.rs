@@ -49,12 +49,16 @@ pub(crate) fn text(Nodes { nodes, mut drained }: Nodes) -> String {
     if nodes.is_empty() && drained.is_empty() {
         return "no node has reported its capacity yet".to_owned();
     }
-    let header = ["node", "processors", "memory MiB", "gpus", "free disk MiB", "new tasks"];
+    let mut header = vec!["node", "processors", "memory MiB", "gpus", "free disk MiB", "new tasks"];
+    if nodes.iter().any(|node| node.price.is_some()) {
+        header.push("price");
+    }
     let mut table = output::table(&header);
     for node in &nodes {
         let drain = drained.iter().position(|drain| drain.node_id == node.node_id);
         let drain = drain.map(|at| drained.remove(at));
-        table.add_row(row(node, drain.as_ref()));
+        let price = node.price.map(|price| format!("{price}/h"));
+        table.add_row(row(node, drain.as_ref()).into_iter().chain(price));
     }
     let faults: Vec<String> = nodes
         .iter()

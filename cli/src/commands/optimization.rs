@@ -15,6 +15,7 @@ use ringrift_wire::run::RunSpec;
 use ringrift_wire::run::Verdict;
 
 use super::wait;
+use crate::input::budget::{BudgetFlags, note_if_kept};
 use crate::input::file;
 use crate::input::openings::Openings;
 use crate::input::program::{ProgramFlags, SpecSource};
@@ -78,6 +79,8 @@ pub(crate) struct NewOptimization {
     pub(crate) program: ProgramFlags,
     #[command(flatten)]
     pub(crate) openings: Openings,
+    #[command(flatten)]
+    pub(crate) budget: BudgetFlags,
 }
 
 fn path(id: &str) -> String {
@@ -110,18 +113,21 @@ pub(crate) async fn run(
 }
 
 async fn start(client: &Client, new: NewOptimization, json: bool) -> Result<ExitCode, Failure> {
-    let NewOptimization { file, id, wait, expect, program, openings } = new;
-    let (mut start, spelling) = file::body(&file, |optimization_id, queue, spec| match spec {
-        RunSpec::Optimization(spec) => {
-            Some(StartOptimization { optimization_id, queue, spec: *spec })
-        }
-        _ => None,
-    })?;
+    let NewOptimization { file, id, wait, expect, program, openings, budget } = new;
+    let (mut start, spelling) =
+        file::body(&file, |optimization_id, queue, budget, spec| match spec {
+            RunSpec::Optimization(spec) => {
+                Some(StartOptimization { optimization_id, queue, budget, spec: *spec })
+            }
+            _ => None,
+        })?;
     start.optimization_id = id.map_or(start.optimization_id, String::from);
+    start.budget = budget.over(start.budget);
     openings.apply(client, &mut start.spec.play, Some(&file)).await?;
     program.apply(client, (&mut start.spec.play).into(), SpecSource::File(&file)).await?;
     let started: OptimizationSummary =
         client.post("/optimizations", &start).await.map_err(|it| file::respelled(it, &spelling))?;
+    note_if_kept(client, &started.optimization_id, start.budget).await;
     if !wait {
         return print(json, &started, view::summary);
     }

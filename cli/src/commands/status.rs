@@ -11,12 +11,15 @@ use ringrift_wire::status::{
     Health, NodeFacts, Peer, PeerLink, PeerState, RaftStats, Role, Status, WorkStats,
 };
 use ringrift_wire::store::{BlobsAtRisk, DamagedCopies, StoreStatus};
+use ringrift_wire::usage::{IdleTask, IdleTasks};
 use serde::Serialize;
 
 use crate::output::{self, Failure};
 
 /// Failed agents that are named below the table. A rented fleet loses dozens in an hour.
 const GONE_NAMED_MAX: usize = 5;
+/// Tasks with idle GPUs that are named. Those of one Job usually share their cause.
+const IDLE_NAMED_MAX: usize = 5;
 /// With more agents, a terminal gets no rows for healthy clients: they would scroll the summary and the problems away.
 const TERMINAL_ROWS_MAX: usize = 100;
 
@@ -31,6 +34,8 @@ struct Report {
     at_risk: Option<BlobsAtRisk>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     damaged: Vec<DamagedCopies>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    idle_tasks: Vec<IdleTask>,
 }
 
 /// Only the leader knows the store, and the status must appear without one too.
@@ -99,6 +104,21 @@ fn print_damage(damaged: &[DamagedCopies]) {
     output::line(&format!("in the last day, {first}; `ringrift doctor` {advice}"));
 }
 
+/// Empty if the cluster cannot tell, or if the caller has no token.
+async fn idle_tasks(client: &Client) -> Vec<IdleTask> {
+    let reply = tokio::time::timeout(STORE_TIMEOUT, client.get::<IdleTasks>("/idle_tasks")).await;
+    reply.ok().and_then(Result::ok).unwrap_or_default().tasks
+}
+
+fn print_idle_tasks(tasks: &[IdleTask]) {
+    for task in tasks.iter().take(IDLE_NAMED_MAX) {
+        output::line(&format!("{} {}", task.name, task.in_words()));
+    }
+    if let more @ 1.. = tasks.len().saturating_sub(IDLE_NAMED_MAX) {
+        output::line(&format!("{more} more with idle GPUs; --json lists them"));
+    }
+}
+
 /// Longer than a client agent takes to ask a voter three times, and to give up.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -120,15 +140,19 @@ async fn patiently<T>(
 pub(crate) async fn run(client: &Client, json: bool) -> Result<ExitCode, Failure> {
     let mut status = patiently("the agent", client.status()).await?;
     let work = patiently("a voter", client.get::<RaftStats<WorkStats>>("/raft/work"));
-    let (work, store, limits) =
-        tokio::join!(work, store(client, &status), near_limits(client, &status));
+    let (work, store, limits, idle_tasks) = tokio::join!(
+        work,
+        store(client, &status),
+        near_limits(client, &status),
+        idle_tasks(client)
+    );
     status.near_limits = limits;
     let work = work.map(|work| work.stats);
     let at_risk = store.as_ref().and_then(|store| store.at_risk.clone());
     let damaged = store.as_ref().map(|store| store.damaged.clone()).unwrap_or_default();
     let store = store.filter(|store| store.location.is_some());
     if json {
-        output::json(&Report { status, work: work?, store, at_risk, damaged })?;
+        output::json(&Report { status, work: work?, store, at_risk, damaged, idle_tasks })?;
         return Ok(ExitCode::SUCCESS);
     }
     if let Some(reason) = &status.joining {
@@ -156,6 +180,7 @@ pub(crate) async fn run(client: &Client, json: bool) -> Result<ExitCode, Failure
     store.iter().for_each(print_store);
     at_risk.iter().for_each(|it| output::line(&format!("data at risk: {}", it.message)));
     print_damage(&damaged);
+    print_idle_tasks(&idle_tasks);
     for near in &status.near_limits {
         output::line(&format!("a limit {}", near.warning()));
     }

@@ -23,6 +23,7 @@ use ringrift_wire::work::{Pending, PendingReason, Resources};
 
 use super::{apply, drain, wait};
 use crate::input::activated::Activated;
+use crate::input::budget::{BudgetFlags, note_if_kept};
 use crate::input::file::{self, RunFile};
 use crate::input::interruption::Interruption;
 use crate::input::openings::Openings;
@@ -65,6 +66,8 @@ pub(crate) struct SubmitFlags {
     pub(crate) queue: Option<String>,
     #[command(flatten)]
     pub(crate) resources: crate::input::resources::Resources,
+    #[command(flatten)]
+    pub(crate) budget: BudgetFlags,
     #[command(flatten)]
     pub(crate) openings: Openings,
     /// Number of tasks that run the command. Each task reads its index from `RINGRIFT_INDEX`.
@@ -139,12 +142,14 @@ pub(crate) async fn run(
     let queue = args.queue.clone().unwrap_or_else(default_queue);
     let run_id = args.run_id.clone().unwrap_or_else(|| fresh_id("job"));
     let mut job = job(&args)?;
+    let budget = args.budget.over(None);
     let table = args.parameters.rows(args.argv.iter().chain(args.program.values()))?;
     if let Some(image) = &args.image {
         let kubectl = apply::plugin(args.kubectl.as_ref(), "--image")?;
         args.program.apply(client, (&mut job).into(), SpecSource::TypedForImage).await?;
         large::put_table(client, &mut job, table, large::IN_OBJECT_BYTES_MAX).await?;
-        let object = manifest::job_object(&run_id, &queue, image, &job);
+        let mut object = manifest::job_object(&run_id, &queue, image, &job);
+        manifest::put_budget(&mut object, budget);
         return apply::create_job(client, kubectl, &object, args.wait, json).await;
     }
     args.program.apply(client, (&mut job).into(), SpecSource::Typed).await?;
@@ -153,7 +158,8 @@ pub(crate) async fn run(
     if job.upload.is_none() {
         args.activated.pass_on(&mut job.env);
     }
-    let submit = Submit { after: args.after, ..Submit::new(run_id, queue, RunSpec::Job(job)) };
+    let submit =
+        Submit { after: args.after, budget, ..Submit::new(run_id, queue, RunSpec::Job(job)) };
     send(client, &submit, args.again, args.wait, json).await
 }
 
@@ -233,7 +239,8 @@ async fn with_flags(
         large::put_table(client, job, table, large::IN_REQUEST_BYTES_MAX).await?;
     }
     let queue = args.queue.clone().or(file.queue).unwrap_or_else(default_queue);
-    Ok(Submit { after: args.after.clone(), ..Submit::new(run_id, queue, file.spec) })
+    let budget = args.budget.over(file.budget);
+    Ok(Submit { after: args.after.clone(), budget, ..Submit::new(run_id, queue, file.spec) })
 }
 
 /// Submits a run. With `again`, it replaces an ended run with the same id.
@@ -252,7 +259,11 @@ pub(crate) async fn register(
             return Ok(submitted);
         }
     }
-    match client.submit(submit).await {
+    let reply = client.submit(submit).await;
+    if reply.is_ok() {
+        note_if_kept(client, run_id, submit.budget).await;
+    }
+    match reply {
         Err(ClientError::Refused(problem)) if problem.code == Code::RunConflict => {
             // A token of one queue does not see the runs of the others.
             if client

@@ -248,7 +248,7 @@ async fn csv(client: &Client, run_id: &str, header: &[&str], is_raw: bool) -> Re
                 *cell = output::harmless(cell).into_owned();
             }
         }
-        output::written(table.write_record(row).map_err(of_writer));
+        output::written(table.write_record(row).map_err(output::of_csv_writer));
     };
     write(header.iter().map(ToString::to_string).collect());
     let written = each(client, run_id, |result| {
@@ -264,14 +264,6 @@ async fn csv(client: &Client, run_id: &str, header: &[&str], is_raw: bool) -> Re
         ));
     }
     Ok(())
-}
-
-/// The error of the output itself, so that a closed pipe stays one.
-fn of_writer(error: csv::Error) -> io::Error {
-    match error.kind() {
-        csv::ErrorKind::Io(cause) => io::Error::new(cause.kind(), error),
-        _ => error.into(),
-    }
 }
 
 /// Hands each result to `take` until there are no more, or `take` returns false. Returns the names of the tasks'

@@ -42,7 +42,8 @@ pub(crate) async fn run(
     json: bool,
 ) -> Result<ExitCode, Failure> {
     let TournamentRun { mut contestants, pairs, gauntlet, run } = args;
-    let GamesRun { play: flags, options, run_id, again, queue, files, resources, watch } = run;
+    let GamesRun { play: flags, options, run_id, again, queue, files, resources, budget, watch } =
+        run;
     let recorder = games::GameRecorder::open(&watch)?;
     contestant::set_options(&options, &mut contestants.iter_mut().collect::<Vec<_>>())?;
     let run_id = run_id.unwrap_or_else(|| submit::fresh_id("tournament"));
@@ -57,7 +58,10 @@ pub(crate) async fn run(
     let resources = resources.over(work::Resources::default());
     let spec =
         RunSpec::Tournament(TournamentSpec { contestants, play, pairs, gauntlet, resources });
-    let submit = Submit::new(run_id, queue.unwrap_or_else(default_queue), spec);
+    let submit = Submit {
+        budget: budget.over(None),
+        ..Submit::new(run_id, queue.unwrap_or_else(default_queue), spec)
+    };
     let submitted = submit::register(client, &submit, again).await?;
     let watching = submit::report(client, &submit, &submitted, !watch.detach, json);
     recorder.during(client, &submit.run_id, watching).await

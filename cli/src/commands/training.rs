@@ -12,6 +12,7 @@ mod python;
 mod source;
 mod start;
 mod update;
+mod usage;
 mod view;
 
 use std::path::PathBuf;
@@ -23,6 +24,7 @@ use ringrift_wire::training::{
     NewChampion, StartTraining, TrainingAction, TrainingList, TrainingPhase, TrainingSpec,
     TrainingStatus, TrainingSummary, TrainingUpdate,
 };
+use ringrift_wire::usage::UsageOfRun;
 
 use super::wait::EXIT_RUN_FAILED;
 use crate::output::follow::follow;
@@ -232,9 +234,7 @@ pub(crate) async fn run(
         Training::Metrics(flags) => return metrics::run(client, flags, json).await,
         Training::Spec { id, revision } => return show_spec(client, &id, revision, json).await,
         Training::Ls => return print(json, &client.get("/trainings").await?, view::list),
-        Training::Show { id, last } => {
-            return print(json, &status(client, &id, last).await?, view::show);
-        }
+        Training::Show { id, last } => return show(client, &id, last, json).await,
         Training::Watch { id } => return watch(client, &id, json).await,
         Training::Model(flags) => return model::run(client, flags, json).await,
         Training::Export(flags) => return export::run(client, flags, json).await,
@@ -276,6 +276,30 @@ pub(crate) async fn run(
         }
     };
     print(json, &order(client, &id, &action).await?, view::summary)
+}
+
+/// The output of `show --json`.
+#[derive(serde::Serialize)]
+struct Shown {
+    #[serde(flatten)]
+    status: TrainingStatus,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    usage: Option<UsageOfRun>,
+}
+
+async fn show(client: &Client, id: &RunId, last: usize, json: bool) -> Result<ExitCode, Failure> {
+    let recent = status(client, id, last).await?;
+    // Older agents lack the route.
+    let used = client.get::<UsageOfRun>(&format!("/runs/{id}/usage")).await.ok();
+    if json {
+        output::json(&Shown { status: recent, usage: used })?;
+        return Ok(ExitCode::SUCCESS);
+    }
+    view::show(&recent);
+    if let Some(used) = used {
+        usage::show(&status(client, id, usize::MAX).await?, &used);
+    }
+    Ok(ExitCode::SUCCESS)
 }
 
 async fn entry(
@@ -329,7 +353,8 @@ async fn show_spec(
     json: bool,
 ) -> Result<ExitCode, Failure> {
     let TrainingSummary { training_id, queue, .. } = status(client, id, 0).await?.summary;
-    let start = StartTraining { training_id, queue, spec: spec(client, id, revision).await? };
+    let start =
+        StartTraining { training_id, queue, budget: None, spec: spec(client, id, revision).await? };
     output::document(json, &serde_json::json!(start))
 }
 

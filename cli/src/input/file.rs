@@ -4,6 +4,7 @@ use std::path::Path;
 
 use ringrift_wire::manifest::{self, API_VERSION, DeprecatedField, Spelling};
 use ringrift_wire::run::RunSpec;
+use ringrift_wire::usage::Budget;
 use serde::Deserialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::Value;
@@ -25,6 +26,8 @@ pub(crate) struct RunFile {
     pub(crate) run_id: Option<String>,
     #[serde(default)]
     pub(crate) queue: Option<String>,
+    #[serde(default)]
+    pub(crate) budget: Option<Budget>,
     pub(crate) spec: RunSpec,
     #[serde(skip)]
     pub(crate) spelling: Spelling,
@@ -98,9 +101,10 @@ impl RunFile {
             }
             output::note(&format!("{old} is deprecated; use {new}"));
         }
+        let budget = manifest::take_budget(&mut spec).map_err(|error| error.to_string())?;
         let (queue, spec) =
             manifest::run(&kind, spec).map_err(|it| spelling.error(it).to_string())?;
-        Ok(Self { run_id: metadata.name, queue: Some(queue), spec, spelling })
+        Ok(Self { run_id: metadata.name, queue: Some(queue), budget, spec, spelling })
     }
 }
 
@@ -108,18 +112,18 @@ fn is_resource(text: &str) -> Result<bool, String> {
     Ok(from_yaml::<Head>(text)?.api_version.is_some())
 }
 
-/// Reads the body of a request, as YAML or JSON. `of_resource` makes it from the name, the queue and the spec of a custom resource,
+/// Reads the body of a request, as YAML or JSON. `of_resource` makes it from the name, the queue, the budget and the spec of a custom resource,
 /// and returns `None` for another kind.
 pub(crate) fn body<T: DeserializeOwned>(
     path: &Path,
-    of_resource: impl FnOnce(String, String, RunSpec) -> Option<T>,
+    of_resource: impl FnOnce(String, String, Option<Budget>, RunSpec) -> Option<T>,
 ) -> Result<(T, Spelling), Failure> {
     let parse = |text: &str| -> Result<(T, Spelling), String> {
         if !is_resource(text)? {
             return Ok((from_yaml(text)?, Spelling::default()));
         }
-        let RunFile { run_id, queue, spec, spelling } = RunFile::parse(text)?;
-        let body = of_resource(run_id.unwrap_or_default(), queue.unwrap_or_default(), spec);
+        let RunFile { run_id, queue, budget, spec, spelling } = RunFile::parse(text)?;
+        let body = of_resource(run_id.unwrap_or_default(), queue.unwrap_or_default(), budget, spec);
         Ok((body.ok_or("it is a resource of another kind")?, spelling))
     };
     parse(&only_document(path)?).map_err(|cause| unreadable(path, &cause))

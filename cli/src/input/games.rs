@@ -6,6 +6,7 @@ use clap::Args;
 use ringrift_wire::rules::{DrawRule, ResignRule, Variant};
 use ringrift_wire::run::Play;
 
+use super::budget::BudgetFlags;
 use super::game_files::GameFiles;
 use super::game_runner::RunnerFlags;
 use super::resources::Resources;
@@ -34,6 +35,8 @@ pub(crate) struct GamesRun {
     pub(crate) files: GameFiles,
     #[command(flatten)]
     pub(crate) resources: Resources,
+    #[command(flatten)]
+    pub(crate) budget: BudgetFlags,
     #[command(flatten)]
     pub(crate) watch: GamesWatch,
 }

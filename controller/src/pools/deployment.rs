@@ -317,7 +317,7 @@ fn is_gpu(resource: &str) -> bool {
 }
 
 fn command(pool: &RunnerPool, runner: &RunnerSetup<'_>) -> Vec<String> {
-    let RunnerPoolSpec { resources, slots_per_runner, .. } = &pool.spec;
+    let RunnerPoolSpec { resources, slots_per_runner, price, .. } = &pool.spec;
     let cpu = json!(resources.get("cpu"));
     let memory = json!(resources.get("memory"));
     let fixed = [
@@ -340,6 +340,8 @@ fn command(pool: &RunnerPool, runner: &RunnerSetup<'_>) -> Vec<String> {
     words.extend(number::milli(&cpu).map(|milli| format!("--cpu-milli={milli}")));
     words.extend(number::mebibytes(&memory).map(|mib| format!("--memory-mib={mib}")));
     words.extend(gpu_milli(pool).map(|milli| format!("--gpus={}", milli / 1_000)));
+    let price = price.clone().and_then(|price| price.decimal("price").ok());
+    words.extend(price.map(|price| format!("--price={price}")));
     let is_unknown =
         |name: &String| is_gpu(name) && !PROBED_GPUS.iter().any(|maker| name.starts_with(maker));
     words.extend(resources.keys().any(is_unknown).then(|| "--assume-gpus".to_owned()));

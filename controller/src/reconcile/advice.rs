@@ -3,6 +3,7 @@
 //! Messages also quote the output of programs, so whole phrases are replaced, and never a flag alone.
 
 use ringrift_wire::run::RunStatus;
+use ringrift_wire::usage::words::USED_UP;
 
 const PHRASES: [(&str, &str); 17] = [
     ("submit it anew with a larger --memory-mib", "raise resources.memory"),
@@ -34,6 +35,9 @@ const PHRASES: [(&str, &str); 17] = [
 ];
 
 pub(super) fn for_manifest(mut run: RunStatus) -> RunStatus {
+    if let Some(budget) = run.budget.filter(|_| run.is_exhausted()) {
+        run.message = format!("{USED_UP}: {budget}; raise spec.budget");
+    }
     let errors = run.failures.iter_mut().map(|failure| &mut failure.error);
     for text in errors.chain(&mut run.warnings).chain([&mut run.message]) {
         for (of_flag, of_field) in PHRASES {

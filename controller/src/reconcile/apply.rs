@@ -8,7 +8,7 @@ use ringrift_spec::control::Predecessor;
 use ringrift_spec::limits;
 use ringrift_wire::manifest::Spelling;
 use ringrift_wire::problem::Code;
-use ringrift_wire::run::{ChangeRun, Phase, RunSpec, RunStatus, Submit};
+use ringrift_wire::run::{ChangeRun, Phase, RunFailure, RunSpec, RunStatus, Submit};
 use ringrift_wire::training::{TrainingAction, TrainingSummary, TrainingUpdate};
 use tracing::info;
 
@@ -269,6 +269,7 @@ async fn adjust<K: Kind>(
             info!(run_id = run.run_id, %error, "cannot make the pool of a run again");
         }
     }
+    let run = adjust_budget(object, run, context).await?;
     let Some(change) = change(object, &run) else { return Ok(run) };
     if change.suspended == Some(false) {
         let [of_trainer, of_prepare] = pools_of_steps(object, context).await.unwrap_or_default();
@@ -283,6 +284,26 @@ async fn adjust<K: Kind>(
     Ok(context.agents.patch(&format!("/runs/{}", run.run_id), &change).await?)
 }
 
+/// A budget that cannot be read leaves the earlier one in force, and must not fail an object that runs.
+async fn adjust_budget<K: Kind>(
+    object: &K,
+    mut run: RunStatus,
+    context: &Context,
+) -> Result<RunStatus, StageError> {
+    let limits = match object.control().budget() {
+        Ok(limits) => limits.unwrap_or_default(),
+        Err(error) => {
+            run.reason = Some(RunFailure::NeedsAttention);
+            run.message = format!("the changed budget is not applied: {error}; {}", run.message);
+            return Ok(run);
+        }
+    };
+    if run.budget.map(|budget| budget.limits).unwrap_or_default() == limits {
+        return Ok(run);
+    }
+    Ok(context.agents.put(&format!("/runs/{}/budget", run.run_id), &limits).await?)
+}
+
 /// The status of a Training names only the pool of its players.
 async fn pools_of_steps<K: Kind>(object: &K, context: &Context) -> Option<[Option<String>; 2]> {
     object.generations()?;
@@ -295,7 +316,8 @@ fn change<K: Kind>(object: &K, run: &RunStatus) -> Option<ChangeRun> {
     let widest = limits::RUN_OUTSTANDING_MAX / u32::try_from(run.matchups.len().max(1)).ok()?;
     let change = ChangeRun {
         version: None,
-        suspended: Some(object.control().suspend).filter(|it| *it != run.suspended),
+        suspended: Some(object.control().suspend)
+            .filter(|suspend| *suspend != run.suspended && !run.is_exhausted()),
         parallelism: object
             .parallelism()
             .map(|it| it.min(widest))

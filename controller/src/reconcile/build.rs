@@ -91,12 +91,14 @@ pub(super) fn build<K: Kind>(
     let train_pool_name = name(object.pool_of(Step::Train), &train_pool);
     let prepare_pool_name = name(object.pool_of(Step::Prepare), &prepare_pool);
     let run_id = run_id::<K>(object.meta());
+    let budget = object.control().budget()?;
     let (queue, spec) = object.into_manifest().into_http(Target::Kubernetes)?;
     let submit = Submit {
         after: referenced.after,
         pool: pool_name,
         train_pool: train_pool_name,
         prepare_pool: prepare_pool_name,
+        budget,
         ..Submit::new(run_id, queue, spec)
     };
     Ok(Built { submit, pool, train_pool, prepare_pool })

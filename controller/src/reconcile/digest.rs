@@ -140,6 +140,7 @@ pub(super) fn is_reworded(before: &Status, after: &Status) -> bool {
 /// The reason and the sentence of a finding.
 pub(super) fn ending<'a>(finding: &'a Finding<'_>) -> (Reason, &'a str) {
     match finding {
+        Finding::Seen(run) if run.is_exhausted() => (Reason::NeedsAttention, &run.message),
         Finding::Seen(run) if run.suspended => (Reason::Suspended, SUSPENDED),
         Finding::Seen(run) => (reason_of(run), &run.message),
         Finding::Claimed(claimed) => (Reason::Submitting, &claimed.message),
@@ -268,6 +269,7 @@ fn figures(run: &RunStatus) -> Status {
         kind: _,
         phase,
         suspended: _,
+        budget: _,
         parallelism: _,
         priority: _,
         version: _,

@@ -80,6 +80,7 @@ fn seen(phase: Phase) -> RunStatus {
         output: Vec::new(),
         phase: phase.clone(),
         suspended: false,
+        budget: None,
         parallelism: 20_000,
         priority: 50,
         version: 3,

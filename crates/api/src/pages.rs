@@ -5,8 +5,10 @@
 //! passes the request on to a replica.
 
 pub(crate) mod actions;
+pub(crate) mod files;
 pub(crate) mod login;
 pub(crate) mod of_cluster;
+pub(crate) mod of_nodes;
 pub(crate) mod of_runs;
 pub(crate) mod relative;
 
@@ -35,6 +37,7 @@ use ringrift_web::{Made, Page};
 use ringrift_wire::TOKEN_HEADER;
 use ringrift_wire::routes;
 use ringrift_wire::run::RunStatus;
+use ringrift_wire::usage::IdleTask;
 
 use crate::AppState;
 use crate::middleware::forward::REFRESH_HEADER;
@@ -67,7 +70,7 @@ const HEADERS: [(HeaderName, &str); 4] = [
 ];
 
 /// The routes that have a page. If the page's path ends with a slash, the route's id is appended.
-const PAGES_OF_ROUTES: [(&str, &str); 11] = [
+const PAGES_OF_ROUTES: [(&str, &str); 12] = [
     ("/", "/dashboard"),
     ("/runs", "/ui/runs"),
     ("/runs/{run_id}", "/ui/runs/"),
@@ -77,6 +80,7 @@ const PAGES_OF_ROUTES: [(&str, &str); 11] = [
     ("/work/status", "/work_queue"),
     ("/queues", "/work_queue"),
     ("/nodes", "/ui/nodes"),
+    ("/usage", "/ui/usage"),
     ("/events", "/ui/events"),
     ("/elo/table", "/ui/ratings"),
 ];
@@ -257,11 +261,24 @@ async fn count_needs(app: &AppState) -> [usize; 2] {
     learn_claimers(app).await;
     let status = status::status(State(app.clone())).await.0;
     let seen = requests.view_own(|machine| {
-        let may_need = |run: &Run| has_failed(run) || machine.first_held_up(&run.id).is_some();
-        (recent_runs(requests, machine, may_need), nodes::capacities(machine))
+        let may_need = |run: &Run| {
+            has_failed(run)
+                || machine.first_held_up(&run.id).is_some()
+                || machine.is_exhausted_run(&run.id)
+        };
+        let mut runs = recent_runs(requests, machine, may_need);
+        runs.extend(
+            runs::loop_statuses(requests, machine).into_iter().filter(RunStatus::is_exhausted),
+        );
+        (runs, nodes::capacities(machine), idle_tasks(machine))
     });
-    let (runs, nodes) = seen.unwrap_or_default();
-    known.insert((requests.clock.monotonic(), needs::counts(&status, &runs, &nodes, made(app)))).1
+    let (runs, nodes, idle) = seen.unwrap_or_default();
+    let needs = needs::counts(&status, &runs, &nodes, &idle, made(app));
+    known.insert((requests.clock.monotonic(), needs)).1
+}
+
+fn idle_tasks(machine: &Machine) -> Vec<IdleTask> {
+    convert::usage::idle_tasks(machine, machine.now(), |_| true)
 }
 
 /// The `wanted` runs: the active ones, newest first, and then the ended ones, by their end.

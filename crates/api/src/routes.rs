@@ -23,7 +23,8 @@ use crate::v1::{
     self, access, admin, archives, artifacts, backup, claims, cluster, curves, data, elo, events,
     games, gossip, health, imports, isolation, join, limit_usage, locks, logs, members, metrics,
     modes, namespaces, notify, optimizations, pools, provenance, queue, queue_settings, raft,
-    relay, reports, runs, sessions, stream, swim, tasks, trainings, uploads, wanted, work,
+    relay, reports, runs, sessions, stream, swim, tasks, trainings, uploads, usage, utilization,
+    wanted, work,
 };
 
 type Methods = UtoipaMethodRouter<AppState>;
@@ -161,6 +162,7 @@ pub(crate) fn table(app: &AppState) -> OpenApiRouter<AppState> {
         .merge(ratings_and_views_of_loops(&t))
         .merge(for_people(&t))
         .merge(files_of_attempts(&t))
+        .merge(usage_and_budgets(&t))
         .merge(views_of_runs(&t))
         .merge(between_agents(&t))
         .merge(modes_and_elections(&t))
@@ -333,6 +335,20 @@ fn files_of_attempts(t: &RouteTable) -> OpenApiRouter<AppState> {
         .routes(t.local(routes!(logs::curves_here)))
 }
 
+/// The log has the totals, and each node its own samples.
+fn usage_and_budgets(t: &RouteTable) -> OpenApiRouter<AppState> {
+    OpenApiRouter::new()
+        .routes(t.leader(routes!(usage::totals)))
+        .routes(t.leader(routes!(usage::show)))
+        .routes(t.leader(routes!(usage::set_budget)))
+        .routes(t.replica(routes!(usage::idle_tasks)))
+        .routes(t.leader(routes!(usage::report)))
+        .routes(t.leader(routes!(utilization::of_node)))
+        .routes(t.leader(routes!(utilization::of_item)))
+        .routes(t.local(routes!(utilization::of_node_here)))
+        .routes(t.local(routes!(utilization::of_item_here)))
+}
+
 /// Runs as jobs, tournaments and quick evaluations.
 fn views_of_runs(t: &RouteTable) -> OpenApiRouter<AppState> {
     OpenApiRouter::new()
@@ -351,7 +367,7 @@ fn views_of_runs(t: &RouteTable) -> OpenApiRouter<AppState> {
 /// The pages for browsers. Programs have no use for them, so they are not in the OpenAPI document. `routes` are those of
 /// programs, which carry the actions out.
 pub(crate) fn pages(app: &AppState, routes: Router) -> Router<AppState> {
-    use pages::{actions, of_cluster, of_runs};
+    use pages::{actions, of_cluster, of_nodes, of_runs};
     let for_readers = |pages: Router<AppState>| {
         pages
             .route_layer(from_fn_with_state(app.clone(), pages::show))
@@ -363,6 +379,8 @@ pub(crate) fn pages(app: &AppState, routes: Router) -> Router<AppState> {
         .route("/work_queue", get(of_cluster::queues))
         .route("/ui/events", get(of_cluster::events))
         .route("/ui/nodes", get(of_cluster::nodes))
+        .route("/ui/nodes/{node_id}", get(of_nodes::node))
+        .route("/ui/usage", get(of_nodes::usage))
         .route("/ui/ratings", get(of_cluster::ratings))
         .route("/ui/trainings", get(of_cluster::trainings))
         .route("/ui/runs", get(of_runs::list))
@@ -372,6 +390,9 @@ pub(crate) fn pages(app: &AppState, routes: Router) -> Router<AppState> {
     let files = Router::new()
         .route("/ui/runs/{run_id}/report", get(of_runs::report))
         .route("/ui/runs/{run_id}/results.csv", get(of_runs::csv));
+    // Any agent can fetch a blob, and a replica would have to hold the whole file to pass it on.
+    let download =
+        get(pages::files::download).route_layer(from_fn_with_state(app.clone(), login::demand));
     let act = get(actions::ask).post(actions::carry_out).route_layer(Extension(routes));
     let demand = from_fn_with_state(app.clone(), auth::demand);
     for_readers(views)
@@ -380,6 +401,7 @@ pub(crate) fn pages(app: &AppState, routes: Router) -> Router<AppState> {
             for_readers(Router::new().route("/ui/do/{action}/{name}", act))
                 .route_layer(from_fn(actions::from_own_page)),
         )
+        .route("/ui/files/{digest}/{name}", download)
         .route("/ui/login", get(login::show).post(login::enter))
         .route("/ui/code", get(login::code).route_layer(demand.clone()))
         .route("/ui/claimers", get(pages::claimers).route_layer(demand))

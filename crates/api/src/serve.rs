@@ -141,7 +141,7 @@ pub fn serve_runner(
     spool: PathBuf,
 ) -> BoxFuture<'static, hyper::Result<()>> {
     let io: Box<dyn Socket> = Box::new(stream);
-    let service = service_fn(handler(crate::v1::logs::of_runner(spool), None));
+    let service = service_fn(handler(crate::v1::runner::routes(spool), None));
     Box::pin(http1_builder(REQUEST_TIMEOUT).serve_connection(TokioIo::new(io), service))
 }
 

@@ -37,6 +37,7 @@ pub(crate) mod queue_settings;
 pub(crate) mod raft;
 pub(crate) mod relay;
 pub(crate) mod reports;
+pub(crate) mod runner;
 pub(crate) mod runs;
 pub(crate) mod sessions;
 pub(crate) mod status;
@@ -48,6 +49,8 @@ pub(crate) mod tasks;
 mod training_specs;
 pub(crate) mod trainings;
 pub(crate) mod uploads;
+pub(crate) mod usage;
+pub(crate) mod utilization;
 pub(crate) mod wanted;
 pub(crate) mod work;
 

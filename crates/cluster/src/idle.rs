@@ -6,11 +6,10 @@ use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 
+use ringrift_core::limits::GPU_BUSY_PERCENT_MIN;
 use ringrift_core::time::Span;
 
-/// A GPU that is busy for less of the time does nothing.
-const BUSY_PERCENT_MIN: u8 = 10;
-/// It is reported after so long.
+/// An idle GPU is reported after so long.
 const IDLE_MIN: Span = Span::seconds(60);
 
 /// The GPUs of one node that do nothing, each with the time since when; `None` once it has been reported.
@@ -20,7 +19,7 @@ pub struct IdleGpus(BTreeMap<String, Option<Span>>);
 impl IdleGpus {
     /// Takes the percent of each GPU at a time of the monotonic clock. Returns the GPUs to report.
     pub fn note(&mut self, busy: &BTreeMap<String, u8>, now: Span) -> Vec<String> {
-        let idle = busy.iter().filter(|(_, percent)| **percent < BUSY_PERCENT_MIN);
+        let idle = busy.iter().filter(|(_, percent)| **percent < GPU_BUSY_PERCENT_MIN);
         self.0 = idle
             .map(|(gpu, _)| (gpu.clone(), self.0.get(gpu).copied().unwrap_or(Some(now))))
             .collect();

@@ -69,7 +69,7 @@ use ringrift_core::command::{Command, Refusal, Reply};
 use ringrift_core::id::{NodeId, Position, ZoneName};
 use ringrift_core::machine::Machine;
 use ringrift_core::mode::{ModeWish, Protocol};
-use ringrift_core::time::Moment;
+use ringrift_core::time::{Moment, Span};
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::{mpsc, watch};
@@ -356,6 +356,12 @@ impl Consensus {
     #[must_use]
     pub fn next_moment(&self) -> Moment {
         self.inner.proposer.next_moment()
+    }
+
+    /// How far replicated time is behind the wall clock, as it is after a stop.
+    #[must_use]
+    pub fn lag(&self) -> Span {
+        self.inner.proposer.lag()
     }
 
     /// The earliest time on the wall clock at which replicated time can reach `moment`. It differs from `moment`

@@ -23,7 +23,7 @@ use pacing::{Backlog, Load, spacing};
 use ringrift_core::command::{Command, Refusal, Reply};
 use ringrift_core::id::Position;
 use ringrift_core::limits::BATCH_ITEMS_MAX;
-use ringrift_core::time::Moment;
+use ringrift_core::time::{Moment, Span};
 use ringrift_system::clock::Clock;
 use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
@@ -185,6 +185,10 @@ impl Proposer {
         self.stamps.now()
     }
 
+    pub(super) fn lag(&self) -> Span {
+        self.stamps.wall().since(self.stamps.now())
+    }
+
     /// See [`on_wall_clock`].
     pub(super) fn on_wall_clock(&self, moment: Moment) -> Moment {
         on_wall_clock(moment, self.stamps.now(), self.stamps.wall())
@@ -253,6 +257,7 @@ fn items_of(command: &Command) -> usize {
         | Command::SubmitRunAfter { .. }
         | Command::ReplaceRun { .. }
         | Command::ChangeNamespace { .. }
+        | Command::ChangeUsage(_)
         | Command::StepJob { .. }
         | Command::OpenSession
         | Command::CloseSession { .. }

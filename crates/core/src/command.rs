@@ -41,6 +41,7 @@ use crate::run::packing::PackedTask;
 use crate::run::{Advance, GameResult, RunSpec};
 use crate::time::{Moment, Span};
 use crate::training::TrainingChange;
+use crate::usage::UsageChange;
 
 /// One log entry: commands that are applied one after another at one moment.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -510,6 +511,8 @@ pub enum Command {
         /// The change.
         change: NamespaceChange,
     },
+    /// Adds the report of a node to the accounts, or deals with a budget. Returns [`Reply::Done`], also for a repeat.
+    ChangeUsage(UsageChange),
 }
 
 /// The effect of a command on the work in the cluster. Full queues and full disks refuse some classes only.
@@ -555,6 +558,7 @@ impl Command {
             | Self::Decline { .. }
             | Self::Keep { .. }
             | Self::Provenance(_)
+            | Self::ChangeUsage(UsageChange::Report { .. })
             | Self::Release { .. } => self,
             _ => Self::By { caller: caller.clone(), command: Box::new(self) },
         }
@@ -591,7 +595,7 @@ impl Command {
             | Self::SetCapacity { .. }
             | Self::DrainNode { .. }
             | Self::ChangeRun { .. }
-| Self::ReduceCpus { .. }
+            | Self::ReduceCpus { .. }
             | Self::RecordIncident { .. }
             | Self::Notify(NotifyChange::Send(_))
             | Self::ChangeTraining { .. }
@@ -626,6 +630,7 @@ impl Command {
             | Self::Notify(_)
             | Self::ChangeAccess(_)
             | Self::ChangeNamespace { .. }
+            | Self::ChangeUsage(_)
             // A task ends only when its output is in the catalog.
             | Self::ChangeData(_)
             | Self::PackResults { .. }

@@ -29,6 +29,7 @@ use crate::run::report::RunKind;
 use crate::run::{RunOutcome, Verdict};
 use crate::time::Moment;
 use crate::training::{Finding, Stage, TrainingState};
+use crate::usage::{Budget, Charge};
 
 /// An event as it is kept.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -251,6 +252,15 @@ pub enum Event {
     },
     /// Data is at a new risk, or safe again.
     DataAlarm(Alarm),
+    /// A run, a Training or an Optimization was paused at its budget.
+    BudgetReached {
+        /// The run.
+        run: RunId,
+        /// Its limits.
+        budget: Budget,
+        /// Its reserved time, and the cost of that.
+        spent: Charge,
+    },
 }
 
 /// A change on one node, outside of the replicated state.
@@ -429,6 +439,7 @@ impl Event {
             Self::CheckpointLost { .. } => EventKind::CheckpointLost,
             Self::DataAlarm(alarm) if alarm.is_clear() => EventKind::DataSafe,
             Self::DataAlarm(_) => EventKind::DataAtRisk,
+            Self::BudgetReached { .. } => EventKind::BudgetReached,
             Self::Note(_) => EventKind::Note,
             Self::ReceiverFailed { .. } => EventKind::ReceiverFailed,
             Self::OfTraining { news, training: _, generation: _ } => match news {

@@ -6,7 +6,7 @@
 //!
 //! Reading order: [`time`], [`id`], [`limits`], [`queue`] (work items, claims, locks), [`data`] (files by digest), [`run`]
 //! (what a Job, Gauntlet or Tournament is inside the agents), [`training`] (the loop of runs that improves a model),
-//! [`optimization`] (the loop that tunes an engine), [`mode`] (the protocols), [`access`] (tokens and
+//! [`optimization`] (the loop that tunes an engine), [`usage`] (GPU hours and their cost), [`mode`] (the protocols), [`access`] (tokens and
 //! identities), [`command`] (what may be asked of the
 //! machine), [`event`] (what others react to), [`machine`] (the one replicated state machine over
 //! them), [`plan`] (planners). Each of them uses only those before it.
@@ -41,5 +41,6 @@ pub mod queue;
 pub mod ratings;
 pub mod run;
 pub mod training;
+pub mod usage;
 
 pub use ringrift_spec::{check, id, limits, time};

@@ -30,6 +30,7 @@ mod state;
 mod tenants;
 mod test_hooks;
 mod trainings;
+mod usage;
 mod waits;
 mod warm;
 mod why;
@@ -56,6 +57,7 @@ pub use state::facts::{ArrayEnds, Totals};
 use state::index::Index;
 pub use state::index::{Counts, QueueLoad};
 use state::written;
+pub use usage::{Accounts, IdleTask, booked_name};
 pub use waits::OTHER_TYPES;
 pub use why::{Claimer, Explainer, UNEXAMINED};
 
@@ -200,7 +202,9 @@ impl Machine {
                 self.submit_run(run, queue, spec, owner.as_ref(), after)
             }
             C::ReplaceRun { run, queue, spec, after } => self.replace_run(run, queue, spec, after),
-            C::ChangeRun { run, version, change } => self.change_run(run, *version, *change),
+            C::ChangeRun { run, version, change } => {
+                self.change_run_for_caller(run, *version, *change)
+            }
             C::DisownRun { run } => Ok(self.disown_run(run)),
             C::StepJob { run, most } => self.step_job(run, *most),
             C::AdvanceRun { run, version, advance } => self.step_run(run, *version, advance),
@@ -230,6 +234,7 @@ impl Machine {
             C::SetHealth(absence) => Ok(self.set_health(*absence)),
             C::Keep { work_id, artifact } => self.keep_artifact(*work_id, *artifact),
             C::Notify(change) => self.notify(change),
+            C::ChangeUsage(change) => self.change_usage(change),
             C::By { caller, command } => self.carry_out_for(caller, command, expired, grants),
             C::RaiseFormat { format } => Ok(self.raise_format(*format)),
         }

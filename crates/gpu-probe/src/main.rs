@@ -1,11 +1,14 @@
 //! Prints the GPUs that the library of NVIDIA's driver knows, as a line of JSON. Exits with 1 if it cannot load that library.
+//! With the argument `watch` it prints their loads each second instead.
 //!
 //! A static agent can load no library, so each agent carries this program inside itself. It reads the output in
 //! `crates/hardware/src/gpus/nvidia.rs`.
 
 use std::collections::BTreeMap;
+use std::convert::Infallible;
 use std::io::{self, Write as _};
 use std::process::ExitCode;
+use std::time::Duration;
 
 use nvml_wrapper::enum_wrappers::device::{P2pCapabilitiesIndex, P2pStatus};
 use nvml_wrapper::enums::device::SampleValue;
@@ -23,6 +26,9 @@ const RECOVERY: FieldId = FieldId(230);
 const REMAP_FAILED: FieldId = FieldId(145);
 /// Errors of its memory that could not be corrected, since its last reset.
 const DOUBLE_BIT_ERRORS: FieldId = FieldId(4);
+
+/// The driver averages a load over at most this time.
+const LOAD_PERIOD: Duration = Duration::from_secs(1);
 
 /// `crates/hardware/src/gpus/inventory.rs` describes the fields.
 #[derive(Default, Serialize)]
@@ -49,9 +55,21 @@ struct Gpu {
     group: u16,
 }
 
+/// `crates/worker/src/usage/loads.rs` describes the fields.
+#[derive(Serialize)]
+struct Load {
+    percent: Option<u32>,
+    memory_mib: Option<u64>,
+}
+
 fn main() -> ExitCode {
     // The driver may hang for ever. If a sandbox forbids this call, the process stays until the driver replies.
     let _stays = set_parent_process_death_signal(Some(Signal::KILL));
+    if std::env::args_os().nth(1).is_some_and(|word| word == "watch") {
+        let Err(error) = watch();
+        let _nobody_reads = writeln!(io::stderr(), "cannot watch the GPUs: {error}");
+        return ExitCode::FAILURE;
+    }
     let found = match Nvml::init().and_then(|nvml| find(&nvml)) {
         Ok(found) => found,
         // Most machines have no such driver or device.
@@ -70,6 +88,36 @@ fn main() -> ExitCode {
     let line = serde_json::to_string(&found).map_err(io::Error::other);
     let written = line.and_then(|line| writeln!(io::stdout(), "\n{line}"));
     written.map_or(ExitCode::FAILURE, |()| ExitCode::SUCCESS)
+}
+
+/// Prints until nobody reads.
+fn watch() -> io::Result<Infallible> {
+    let nvml = Nvml::init().map_err(io::Error::other)?;
+    let count = nvml.device_count().map_err(io::Error::other)?;
+    let cards = Vec::from_iter((0..count).filter_map(|index| nvml.device_by_index(index).ok()));
+    let instances = Vec::from_iter(cards.iter().flat_map(instances));
+    let devices = cards.iter().chain(&instances);
+    let devices = Vec::from_iter(devices.filter_map(|device| Some((device.uuid().ok()?, device))));
+    loop {
+        let loads = BTreeMap::from_iter(devices.iter().map(|(id, device)| (id, load(device))));
+        writeln!(io::stdout(), "\n{}", serde_json::to_string(&loads)?)?;
+        std::thread::sleep(LOAD_PERIOD);
+    }
+}
+
+/// The driver tells no load of a MIG instance, and no memory of a card that shares that of its machine.
+fn load(device: &Device<'_>) -> Load {
+    Load {
+        percent: device.utilization_rates().ok().map(|rates| rates.gpu.min(100)),
+        memory_mib: device.memory_info().ok().map(|memory| memory.used >> 20),
+    }
+}
+
+/// The MIG instances of a card.
+fn instances<'nvml>(card: &Device<'nvml>) -> Vec<Device<'nvml>> {
+    // The count is the most that there can be.
+    let most = card.mig_device_count().unwrap_or(0);
+    (0..most).filter_map(|index| card.mig_device_by_index(index).ok()).collect()
 }
 
 fn absent(cause: &str) -> Inventory {
@@ -152,10 +200,7 @@ fn usable(device: &Device<'_>, whole: Gpu) -> Result<Vec<Gpu>, &'static str> {
     if !device.mig_mode().is_ok_and(|mode| mode.current == DIVIDED) {
         return Ok(vec![whole]);
     }
-    // The count is the most that there can be.
-    let instances: Vec<Gpu> = (0..device.mig_device_count().unwrap_or(0))
-        .filter_map(|index| gpu(&device.mig_device_by_index(index).ok()?).ok())
-        .collect();
+    let instances = Vec::from_iter(instances(device).iter().filter_map(|part| gpu(part).ok()));
     if instances.is_empty() {
         return Err("MIG instances, or MIG switched off: nvidia-smi -mig 0");
     }

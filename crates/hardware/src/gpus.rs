@@ -6,6 +6,7 @@
 mod amd;
 mod inventory;
 mod libraries;
+mod load;
 mod nvidia;
 mod probe;
 

@@ -139,6 +139,7 @@ mod tests {
             output: Vec::new(),
             phase: Phase::Succeeded,
             suspended: false,
+            budget: None,
             parallelism: 1,
             priority: 50,
             version: 1,

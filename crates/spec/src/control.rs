@@ -3,6 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::budget::{Budget, BudgetManifest};
 use crate::manifest::schema::{LABEL, NAME};
 use crate::manifest::{Converted, Target, inside};
 use crate::resources::http;
@@ -33,6 +34,9 @@ pub struct Control {
     /// While true, no new task or pair starts; running ones finish. Mutable.
     #[serde(default)]
     pub suspend: bool,
+    /// At one of these limits the work pauses and its tasks are stopped. It goes on when the limit is raised. Mutable.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub budget: Option<BudgetManifest>,
     /// Objects of this namespace that must be complete first. If one of them fails, this one fails.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16), extend("x-kubernetes-list-type" = "atomic"))]
@@ -106,6 +110,7 @@ impl Control {
             queue_name: queue.to_owned(),
             priority,
             suspend: false,
+            budget: None,
             after: Vec::new(),
             resources: resources.into(),
             runner_pool_name: None,
@@ -116,13 +121,21 @@ impl Control {
         }
     }
 
-    /// The priority and the resources. In HTTP, the queue stands beside the spec.
+    /// # Errors
+    /// For a limit that is not a positive amount.
+    pub fn budget(&self) -> Converted<Option<Budget>> {
+        let budget = self.budget.clone().map(BudgetManifest::into_http);
+        budget.transpose().map_err(inside("spec.budget"))
+    }
+
+    /// The priority and the resources. In HTTP, the queue and the budget stand beside the spec.
     pub(crate) fn into_http(self, target: Target) -> Converted<(u8, http::Resources)> {
         let Self {
             cluster_name: _,
             queue_name: _,
             priority,
             suspend,
+            budget: _,
             after,
             resources,
             runner_pool_name,

@@ -42,8 +42,8 @@ pub const FORMAT_10: u16 = 10;
 /// The first format in which tasks keep several checkpoints and wait for absent holders, and the log records data at risk.
 pub const FORMAT_11: u16 = 11;
 
-/// The first format in which the log records damaged copies of blobs and the cluster's own backups, a Training replays shards with lost parts, and one command
-/// replaces a run.
+/// The first format in which the log records damaged copies of blobs and the cluster's own backups, a Training replays shards with lost parts, one command
+/// replaces a run, and the cluster keeps accounts of usage.
 pub const FORMAT_12: u16 = 12;
 
 /// Older agents refuse an engine with more options.

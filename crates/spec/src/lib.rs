@@ -9,6 +9,7 @@
 //! above it, this crate does no I/O.
 
 pub mod access;
+pub mod budget;
 pub mod check;
 pub mod control;
 pub mod data;

@@ -420,6 +420,24 @@ pub const DEADLINE_MAX: Span = Span::seconds(366 * 24 * 3_600);
 /// The longest delay of a new item.
 pub const DELAY_MAX: Span = Span::seconds(366 * 24 * 3_600);
 
+/// The largest price, cost or number of hours. In billionths it fits 64 bits.
+pub const AMOUNT_MAX: u32 = 1_000_000_000;
+/// A GPU that works for less of the time counts as idle.
+pub const GPU_BUSY_PERCENT_MIN: u8 = 10;
+/// Rows of usage on the days before today, for runs and nodes together: a year of 130 a day, in about 15 MB. Beyond it, the
+/// oldest days keep only their sums by queue, namespace and submitter.
+pub const USAGE_ROWS_MAX: usize = 50_000;
+/// Runs, and also nodes, that get a row of usage on one day. Further ones count without their names.
+pub const USAGE_ROWS_OF_DAY_MAX: usize = 5_000;
+/// Runs, and also idle tasks, in one report of a node. Further runs go into its next report.
+pub const USAGE_REPORT_ROWS_MAX: usize = 256;
+/// The stay of a node counts for this long after its last report: twice the time between the reports of an idle node.
+pub const USAGE_SILENCE_MAX: Span = Span::seconds(120);
+/// Claims count through a time without a leader up to this length. In a longer one, most tasks stop for want of a lease.
+pub const USAGE_GAP_MAX: Span = Span::seconds(30);
+/// The longest outage for which a node's stay counts afterwards. It bounds the days that one report changes.
+pub const USAGE_OUTAGE_MAX: Span = Span::seconds(31 * 24 * 3_600);
+
 /// Tokens at once: a few for each person of a large team, and the join tokens of an hour.
 pub const TOKENS_MAX: usize = 4_096;
 /// The time for which a join token is valid, unless its maker names another. A rented machine takes minutes to start.

@@ -15,6 +15,7 @@
 //! ```text
 //!   Start(program)   ──────▶  starts it, and writes the task to its standard input
 //!                    ◀──────  Started
+//!                    ◀──────  Reading            the program has started up, and has read the task
 //!                    ◀──────  Replied            the program has printed its reply
 //!   Give(task)       ──────▶  writes the next task
 //!                    ◀──────  Replied
@@ -246,6 +247,8 @@ pub enum Report {
         /// Whether the task after the last finished one has begun. Its end is then reported like that of a single task.
         is_busy: bool,
     },
+    /// A new persistent program has read its first task. No next agent gets this.
+    Reading,
 }
 
 /// The use of the machine by all processes of one task.

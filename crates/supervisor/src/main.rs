@@ -42,6 +42,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 use agent::Agent;
 use alarm::{Alarm, since_boot};
@@ -58,6 +59,9 @@ use signal_hook::consts::{
 };
 use start::{ProcessSettings, Running};
 use successor::{LOOK_INTERVAL, Legacy};
+
+/// Time between two looks at whether a new persistent program has read its task. No event tells that.
+const STARTUP_LOOK_INTERVAL: Duration = Duration::from_millis(20);
 
 fn main() -> ExitCode {
     let mut words = std::env::args_os().skip(1);
@@ -187,6 +191,7 @@ impl Supervisor {
             if !agent.is_there() {
                 // The next agent gets a new connection, and hears only of the last task.
                 self.batch = None;
+                self.running.iter_mut().for_each(|running| running.is_starting = false);
                 self.look_for_successor(&mut agent)?;
             }
             self.output.look();
@@ -213,6 +218,7 @@ impl Supervisor {
         let watched = self.running.as_ref().filter(|running| !running.tree.is_ending());
         let pauses = [
             watched.map(|it| it.watch.pause()),
+            watched.filter(|running| running.is_starting).map(|_| STARTUP_LOOK_INTERVAL),
             is_looking.then_some(LOOK_INTERVAL),
             self.batch.as_ref().map(Batch::time_left),
             self.eviction.held_until.map(|until| until.saturating_sub(since_boot())),
@@ -386,6 +392,13 @@ impl Supervisor {
                 has_died = self.deaths.read(&mut [0; 64]).is_ok();
             }
         }
+        if let Some(running) = &mut self.running
+            && running.is_starting
+            && !running.streams.is_unread()
+        {
+            running.is_starting = false;
+            agent.tell(&Report::Reading);
+        }
         self.pass_on_reply(agent)?;
         let Some(running) = &mut self.running else { return Ok(()) };
         let is_late = self.alarm.has_rung();
@@ -515,6 +528,7 @@ impl Supervisor {
                 legacy.ended = Some(replied);
             }
             running.has_task = false;
+            running.is_starting = false;
             if !self.go_on_with_batch(agent)? {
                 self.alarm.set(since_boot().saturating_add(IDLE_MAX))?;
             }

@@ -21,6 +21,8 @@ pub(crate) struct Running {
     pub(crate) has_task: bool,
     /// Whether the program had an earlier task.
     pub(crate) is_experienced: bool,
+    /// Whether it is persistent, and the agent has yet to hear that it has read its first task.
+    pub(crate) is_starting: bool,
     /// The reply of a persistent program, until the agent has it.
     pub(crate) reply: Option<Vec<u8>>,
     /// How it ended, when no process of it is left.
@@ -86,6 +88,7 @@ pub(crate) fn start(program: Program, settings: &mut ProcessSettings) -> io::Res
     } = program.task;
     let streams = Streams::new(&mut child, input, reply)?;
     Ok(Running {
+        is_starting: streams.is_persistent(),
         streams,
         tree,
         has_task: true,

@@ -8,6 +8,11 @@ const DAY: u64 = 24 * HOUR;
 /// Enough to rank losses and accuracies.
 pub(crate) const SIGNIFICANT_DIGITS: usize = 5;
 
+pub(crate) fn capitalized(text: &str) -> String {
+    let mut letters = text.chars();
+    letters.next().into_iter().flat_map(char::to_uppercase).chain(letters).collect()
+}
+
 /// Splits a text at its backticks. The parts between them are code, and come with `true`. A text with an odd number of
 /// backticks stays whole.
 pub(crate) fn spans(text: &str) -> impl Iterator<Item = (bool, &str)> {
@@ -136,6 +141,15 @@ pub(crate) fn span(seconds: f64) -> String {
         seconds @ MINUTE..HOUR => format!("{} min", seconds / MINUTE),
         seconds @ HOUR..DAY => format!("{} h", seconds / HOUR),
         seconds => amount(seconds / DAY, "day"),
+    }
+}
+
+/// A size such as `1.5 GiB`.
+pub(crate) fn bytes(size: u64) -> String {
+    let units = [(40, "TiB"), (30, "GiB"), (20, "MiB"), (10, "KiB")];
+    match units.into_iter().find(|(bits, _)| size >> bits > 0) {
+        Some((bits, unit)) => format!("{:.1} {unit}", size as f64 / (1_u64 << bits) as f64),
+        None => amount(size, "byte"),
     }
 }
 

@@ -34,6 +34,7 @@ pub(crate) enum Section {
     Ratings,
     Nodes,
     Queues,
+    Usage,
     Events,
 }
 
@@ -44,6 +45,7 @@ const SECTIONS: &[(Section, &str, &str)] = &[
     (Section::Ratings, "Ratings", "/ui/ratings"),
     (Section::Nodes, "Nodes", "/ui/nodes"),
     (Section::Queues, "Queues", "/work_queue"),
+    (Section::Usage, "Usage", "/ui/usage"),
     (Section::Events, "Events", "/ui/events"),
 ];
 

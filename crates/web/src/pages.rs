@@ -8,8 +8,10 @@ pub mod games;
 pub mod gauntlet;
 pub mod item;
 pub mod job;
+pub mod load;
 pub mod login;
 pub mod needs;
+pub mod node;
 pub mod nodes;
 pub mod optimization;
 pub mod overview;
@@ -22,6 +24,7 @@ mod run;
 pub mod runs;
 pub mod tournament;
 pub mod training;
+pub mod usage;
 
 use crate::frame::Page;
 

@@ -71,6 +71,10 @@ impl Link {
         Self::new(name, format!("/ui/work/{name}"))
     }
 
+    pub(crate) fn node(name: &str) -> Self {
+        Self::new(name, format!("/ui/nodes/{name}"))
+    }
+
     pub(crate) fn current_if(self, is_current: bool) -> Self {
         Self { is_current, ..self }
     }

@@ -1,10 +1,12 @@
 mod jobs;
 mod labels;
+mod usage;
 
 use std::collections::BTreeMap;
 
 use ringrift_wire::run::RunStatus;
 use ringrift_wire::status::{Status, WorkStats};
+use ringrift_wire::usage::UsageOfRun;
 use serde_json::{Value, json};
 
 use crate::pages::action::Action;
@@ -53,6 +55,15 @@ fn sound(page: &Page, made: Made) -> String {
 
 fn read<T: serde::de::DeserializeOwned>(value: Value) -> T {
     serde_json::from_value(value).unwrap()
+}
+
+fn unused() -> UsageOfRun {
+    UsageOfRun {
+        run_id: "hex".to_owned(),
+        amounts: Default::default(),
+        budget: None,
+        training: None,
+    }
 }
 
 fn assert_says(page: &str, facts: &[&str]) {
@@ -120,7 +131,7 @@ fn matchup(fields: Value) -> Value {
 fn open(status: &Status, runs: &[RunStatus], made: Made) -> String {
     let nodes = [read(node(&[]))];
     let work = WorkStats { pending: 10_560, running: 154, ..WorkStats::default() };
-    let insight = Insight::Open { runs, nodes: &nodes, events: &[] };
+    let insight = Insight::Open { runs, nodes: &nodes, idle: &[], events: &[] };
     sound(&overview::page(&Overview { status, work: Some(&work), insight }, made), made)
 }
 
@@ -199,7 +210,10 @@ fn the_overview_begins_with_what_needs_somebody() {
     );
     let at = |text: &str| page.find(text).unwrap();
     assert!(at("broken") < at("▲ stuck") && at("▲ gone") < at("Running and waiting"), "{page}");
-    assert_eq!(needs::counts(&status, &runs, &[read(node(&["GPU 1 fell off"]))], MADE), [1, 3]);
+    assert_eq!(
+        needs::counts(&status, &runs, &[read(node(&["GPU 1 fell off"]))], &[], MADE),
+        [1, 3]
+    );
     assert_says(
         &sound(&runs::page(&runs, "trouble", "", MADE), MADE),
         &["<h1>2 runs failed, 1 stuck</h1>", "Failed or stuck 3"],
@@ -460,6 +474,8 @@ fn names_and_errors_stay_text() {
         item: None,
         attempt: None,
         output: Ok(name.clone()),
+        utilization: Default::default(),
+        files: vec![read(json!({ "path": HOSTILE, "digest": HOSTILE }))],
     };
     let game = GameView { ending: name.clone(), moves: vec![name.clone()], positions: vec![name] };
     let line = json!({ "name": HOSTILE, "elo": 1.0, "error": 2.0, "coin_error": 3.0, "games": 4, "points": 2.0, "above_next": 0.6 });
@@ -512,6 +528,8 @@ fn a_log_has_classes_for_its_colors_and_no_control_characters() {
         item: None,
         attempt: None,
         output,
+        utilization: Default::default(),
+        files: Vec::new(),
     };
     let html = r#"<pre class="log"><span class="green bold">INFO</span> <span class="red filled">"#;
     let page = sound(&item::page(&view, MADE), MADE);

@@ -37,12 +37,14 @@ pub mod spreadsheet;
 pub mod status;
 pub mod store;
 pub mod stream;
+pub mod strength;
 pub mod task;
 pub mod tenancy;
 pub mod tenure;
 #[cfg(test)]
 mod tests;
 pub mod training;
+pub mod usage;
 pub mod version;
 pub mod warm;
 pub mod work;

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 use crate::run::{RunStatus, Verdict, default_queue};
+use crate::usage::Budget;
 
 /// Body of `POST /optimizations`. Starting the same Optimization again is harmless.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
@@ -18,6 +19,9 @@ pub struct StartOptimization {
     /// The queue of its runs.
     #[serde(default = "default_queue")]
     pub queue: String,
+    /// The limits at which it pauses.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub budget: Option<Budget>,
     /// The spec.
     pub spec: OptimizationSpec,
 }

@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::builds::Builds;
+use crate::usage::BudgetStatus;
 use crate::work::{Pending, Resources};
 
 /// Reply of `POST /runs` and `POST /gauntlet/execute`.
@@ -156,6 +157,9 @@ pub struct RunStatus {
     /// Whether a user has suspended it: running work continues, and no new work starts.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub suspended: bool,
+    /// Its limits in GPU hours and cost, if it has any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub budget: Option<BudgetStatus>,
     /// Tasks, or pairs of each match-up, that may wait and run at the same time.
     #[serde(default)]
     pub parallelism: u32,
@@ -239,6 +243,12 @@ impl fmt::Display for ComparedPairs {
 }
 
 impl RunStatus {
+    /// Whether it is paused because its budget is used up.
+    #[must_use]
+    pub fn is_exhausted(&self) -> bool {
+        self.phase == Phase::Active && self.budget.is_some_and(|budget| budget.exhausted)
+    }
+
     /// Names the nodes that lack the run's directory or have declined it.
     #[must_use]
     pub fn left_out_sentence(&self) -> Option<String> {

@@ -252,6 +252,9 @@ pub struct NodeCapacity {
     /// Seconds for which its tasks outlive its agent, if known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restarts_within_seconds: Option<f64>,
+    /// Its price for an hour, if it has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub price: Option<f64>,
 }
 
 /// Reply of `GET /nodes`.

@@ -26,6 +26,7 @@ pub use self::revisions::{
     FieldChange, RevisionStatus, SpecQuery, StageRevisions, TrainingUpdate, merge_diff, merge_patch,
 };
 use crate::run::{RunStatus, Verdict, default_queue};
+use crate::usage::Budget;
 use crate::work::is_zero;
 
 /// Body of `POST /trainings`. Starting the same Training again is harmless.
@@ -37,6 +38,9 @@ pub struct StartTraining {
     /// The queue of its runs.
     #[serde(default = "default_queue")]
     pub queue: String,
+    /// The limits at which it pauses.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub budget: Option<Budget>,
     /// The spec.
     pub spec: TrainingSpec,
 }

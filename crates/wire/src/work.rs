@@ -419,6 +419,9 @@ pub struct Renewed {
     /// Whether the node is drained and its time is over: stop what runs, and give it back.
     #[serde(default)]
     pub must_give_back: bool,
+    /// Renewed items whose run has used up its budget: stop them, and give them back.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub over_budget: Vec<String>,
     /// Those of `lost` that were cancelled and may use their `grace_seconds`. Heartbeats keep their resources reserved.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub in_grace: Vec<String>,

@@ -82,6 +82,16 @@ fn lacks_program(item: &WorkItem) -> bool {
         && item.config.get("argv").is_none()
 }
 
+/// Thousandths of a processor or a GPU.
+#[expect(
+    clippy::cast_possible_truncation,
+    clippy::cast_sign_loss,
+    reason = "an amount beyond both ends becomes the end"
+)]
+pub(crate) fn milli(processors: f64) -> u32 {
+    (processors * 1_000.0).round() as u32
+}
+
 #[cfg(test)]
 pub(crate) mod tests {
     use serde_json::{Value, json};

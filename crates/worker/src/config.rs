@@ -14,6 +14,7 @@ use tokio_util::sync::CancellationToken;
 use crate::data::TaskData;
 use crate::gpus::{GpuAccess, GpuTask};
 use crate::process::inherited_environment;
+use crate::usage::Metering;
 use crate::user::OtherUser;
 
 /// Settings of a worker.
@@ -52,6 +53,8 @@ pub struct WorkerConfig {
     pub idle_since: watch::Sender<Option<Duration>>,
     /// How tasks reach their GPUs; `None` until the drivers have replied.
     pub gpu_access: watch::Receiver<Option<GpuAccess>>,
+    /// The price of this node, and the way to the load of its GPUs.
+    pub metering: Metering,
     /// The settings of a runner in a pod; `None` in an agent.
     pub pod: Option<PodConfig>,
     /// The blobs of this node; `None` if it keeps none.

@@ -103,6 +103,12 @@ pub struct GpuAccess {
     /// The devices that this node offers.
     #[serde(skip)]
     pub count: usize,
+    /// Their ids.
+    #[serde(skip)]
+    pub ids: Vec<String>,
+    /// Their loads at the last probe, where the driver tells them.
+    #[serde(skip)]
+    pub busy_percent: BTreeMap<String, u8>,
     /// Their models.
     #[serde(skip)]
     pub models: BTreeSet<String>,

@@ -26,9 +26,11 @@ mod note;
 mod overflow;
 mod pins;
 pub mod process;
+mod process_tree;
 mod renewal;
 mod reply;
 mod report;
+mod sampler;
 mod secrets;
 mod shutdown;
 mod slots;
@@ -38,6 +40,7 @@ mod stops;
 mod sweep;
 mod task;
 mod threads;
+pub mod usage;
 mod user;
 mod warm;
 mod workspace;
@@ -66,6 +69,7 @@ use ringrift_spec::limits;
 use ringrift_system::clock::Clock;
 use ringrift_wire::doctor::NODE_LABEL;
 use ringrift_wire::work;
+use sampler::Sampler;
 pub use shutdown::SHUTDOWN_MAX;
 use slots::Slots;
 use spool::Spool;
@@ -74,6 +78,7 @@ use sweep::Sweeper;
 use task::Runners;
 use tokio::task::{AbortHandle, Id, JoinError, JoinSet};
 use tokio_util::sync::CancellationToken;
+use usage::{Metering, UsageReporter};
 pub use user::OtherUser;
 
 /// First and longest time between two claims that bring no item at once: another node was faster, or the agent does not
@@ -284,6 +289,32 @@ impl Worker {
         let tending = tokio::spawn(async move {
             runners.warm.tend_residents(&runners.supervisors, &client, clock).await
         });
+        let supervisors = self.runners.supervisors.clone();
+        let Metering { price, load_command } = self.config.metering.clone();
+        let meter = supervisors.meter.clone();
+        let mut usage =
+            UsageReporter::new(meter, self.client.clone(), clock, &self.config.node_id, price);
+        let spool = self.spool.root().to_owned();
+        let access = self.config.gpu_access.clone();
+        let sampling =
+            tokio::spawn(Sampler::new(supervisors, spool, load_command, access, clock).run());
+        tokio::select! {
+            biased;
+            () = Box::pin(self.work_until(&cancel)) => {}
+            () = usage.run() => {}
+        }
+        self.config.idle_since.send_replace(Some(self.clock.monotonic()));
+        leftover.abort();
+        sweeping.abort();
+        tending.abort();
+        sampling.abort();
+        usage.finish(!self.has_successor()).await;
+        // Dropping the tasks that are left kills what they still run.
+        tracing::info!(abandoned = self.held.len(), "worker stopped");
+    }
+
+    /// Claims and runs items until it is cancelled, and then ends those that it holds.
+    async fn work_until(&mut self, cancel: &CancellationToken) {
         cancel.run_until_cancelled(self.report_overflow()).await;
         while !cancel.is_cancelled() {
             if self.config.idle_since.borrow().is_some() != self.held.is_empty() {
@@ -296,12 +327,6 @@ impl Worker {
             self.turn(cancel.cancelled()).await;
         }
         self.shut_down().await;
-        self.config.idle_since.send_replace(Some(self.clock.monotonic()));
-        leftover.abort();
-        sweeping.abort();
-        tending.abort();
-        // Dropping the tasks that are left kills what they still run.
-        tracing::info!(abandoned = self.held.len(), "worker stopped");
     }
 
     /// Waits for one thing to happen and deals with it, or with all tasks that have ended.

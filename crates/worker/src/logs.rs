@@ -5,6 +5,7 @@
 //! w42.1.failed.log    the same, if the attempt failed; such files are kept longer than others
 //! w42.1.switches      the parts of the output that are standard error
 //! w42.1.usage         its use of the machine, as JSON
+//! w42.1.samples       its load over time, as JSON lines
 //! w42.setup.log       a link to the output of the setup that it has waited for
 //! ```
 
@@ -171,7 +172,7 @@ pub fn read_part(
     Ok(bytes)
 }
 
-fn last_attempt(spool: &Path, work_id: WorkId) -> io::Result<u32> {
+pub(crate) fn last_attempt(spool: &Path, work_id: WorkId) -> io::Result<u32> {
     let item = format!("{work_id}.");
     let mut last = None;
     for file in std::fs::read_dir(spool)?.take(FILES_MAX) {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 use ringrift_spec::id::WorkId;
@@ -12,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use crate::data::Outputs;
 use crate::pins::WatchedFiles;
 use crate::process::Interruption;
+use crate::usage::TaskAccount;
 
 /// Its supervisor keeps the note and gives it back. A later version may read it, so fields are only added.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -53,6 +55,9 @@ pub(super) struct Note {
     pub(super) workspaces: Vec<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) training: Option<Box<TrainingPart>>,
+    /// The run that pays for it, and its reservation.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) account: Option<Arc<TaskAccount>>,
     /// The seats that its game runner was told.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) seats: Option<[Vec<u8>; 2]>,
@@ -86,6 +91,7 @@ mod tests {
             outputs: None,
             workspaces: Vec::new(),
             training: None,
+            account: None,
             seats: None,
             batch: Vec::new(),
             retry_on: BTreeSet::new(),

@@ -34,7 +34,6 @@ mod shared_memory;
 mod successor;
 mod supervisor;
 mod trash;
-mod tree;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
@@ -57,6 +56,7 @@ pub use idle::{Residency, StreamKey, StreamTask};
 pub use interruption::Interruption;
 pub(crate) use interruption::{DISCONNECTED_MAX, EVICTION_GRACE};
 use pod_memory::MemoryWatch;
+pub(crate) use pod_memory::resident_bytes;
 use ringrift_spec::limits;
 use ringrift_spec::program::failure::FailureKind;
 use ringrift_spec::program::process::time_to_end;
@@ -71,6 +71,8 @@ use serde_json::json;
 pub use successor::{Returned, Successor};
 pub use supervisor::Supervisors;
 pub use trash::Trash;
+
+use crate::usage::{Metered, WatchedTask};
 
 /// Time between SIGTERM and SIGKILL for a task that is cancelled or has lost its claim, unless the lease requires less.
 pub const STOP_GRACE: Duration = Duration::from_secs(3);
@@ -134,9 +136,17 @@ pub struct Attempt {
     pub checkpoint: CheckpointLink,
     /// `None` outside a Training, unless its Job asks for reuse.
     pub residency: Option<Residency>,
+    /// `None` if its use counts for nobody.
+    pub metered: Option<Metered>,
 }
 
 impl Attempt {
+    /// Measures it for as long as the result lives.
+    pub(crate) fn watch(&self) -> Option<WatchedTask> {
+        let Metered { work_id, account } = self.metered.clone()?;
+        Some(self.supervisors.meter.watch(work_id, account))
+    }
+
     /// Whether it belongs to a Training whose persistent programs stay between its runs.
     pub(crate) fn keeps_programs(&self) -> bool {
         self.residency.as_ref().is_some_and(|it| it.part.programs_key.is_some())

@@ -119,6 +119,7 @@ impl Worker {
         };
         let lost = parse(&renewed.lost);
         let in_grace = parse(&renewed.in_grace);
+        let over_budget = parse(&renewed.over_budget);
         for (work_id, lease) in self.held.iter_mut().filter(|(_, lease)| lease.was_held_at(sent)) {
             if in_grace.contains(work_id) {
                 lease.renew(sent, length);
@@ -130,7 +131,7 @@ impl Worker {
                 lease.lose(now);
             } else {
                 lease.renew(sent, length);
-                if renewed.must_give_back {
+                if renewed.must_give_back || over_budget.contains(work_id) {
                     lease.stop(Cause::GivenBack);
                 }
             }

@@ -37,8 +37,7 @@ impl Worker {
             closing.await;
             TaskOutput::Closed
         }));
-        let outlives =
-            !self.config.restarts_within.is_zero() && !self.config.end.for_good.is_cancelled();
+        let outlives = self.has_successor();
         self.inheritance.end(outlives);
         let grace = self.held.values().map(|lease| lease.interruption.eviction_grace()).max();
         let (cause, patience) = match grace {
@@ -64,6 +63,11 @@ impl Worker {
             }
             self.turn(pending()).await;
         }
+    }
+
+    /// Whether another agent will start in the place of this one.
+    pub(super) fn has_successor(&self) -> bool {
+        !self.config.restarts_within.is_zero() && !self.config.end.for_good.is_cancelled()
     }
 
     /// Asks for leases that cover the wait for the next agent, and the grace in case none comes.

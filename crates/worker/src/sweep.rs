@@ -17,15 +17,18 @@ use tokio::task::JoinHandle;
 
 use crate::logs;
 use crate::spool::ENTRIES_MAX;
+use crate::usage::history;
 
 /// A newer result file may belong to a task that has just begun, or that is about to be adopted.
 const RESULT_FILE_AGE_MAX: Duration = Duration::from_secs(3_600);
-/// Logs that are kept, and as many files of usage.
+/// Logs that are kept, and as many files of usage and of samples.
 const LOGS_MAX: usize = 2_000;
 /// Bytes of logs. A rented machine's disk is small.
 const LOGS_BYTES_MAX: u64 = 1024 * 1024 * 1024;
 /// The same while the disk is within [`NEAR_PERCENT`] of its limit: enough for the last errors.
 const LOGS_BYTES_TIGHT: u64 = 64 * 1024 * 1024;
+/// Bytes of the samples of ended attempts: those of 500 tasks of an hour with one GPU each.
+const SAMPLES_BYTES_MAX: u64 = 64 * 1024 * 1024;
 const NEAR_PERCENT: u8 = 5;
 /// A log is of no use to anybody after a week.
 const LOG_AGE_MAX: Duration = Duration::from_secs(7 * 24 * 3_600);
@@ -112,6 +115,7 @@ fn sweep(
 ) -> io::Result<usize> {
     let mut outputs = Vec::new();
     let mut usages = Vec::new();
+    let mut samples = Vec::new();
     let mut lines = Vec::new();
     for entry in std::fs::read_dir(root)?.take(ENTRIES_MAX) {
         let entry = entry?;
@@ -119,6 +123,7 @@ fn sweep(
         let kind = match path.extension().and_then(|extension| extension.to_str()) {
             Some("log") => &mut outputs,
             Some(logs::USAGE) => &mut usages,
+            Some(history::EXTENSION) => &mut samples,
             Some(LONG_LINE_EXTENSION) => &mut lines,
             Some(_) | None => continue,
         };
@@ -135,6 +140,7 @@ fn sweep(
     lines.retain(|file| now.duration_since(file.modified).is_ok_and(|age| age > PAUSE_BUSY));
     let mut unwanted = surplus(outputs, now, bytes_max);
     unwanted.extend(surplus(usages, now, bytes_max));
+    unwanted.extend(surplus(samples, now, SAMPLES_BYTES_MAX));
     unwanted.extend(lines);
     let mut removed = 0;
     for file in unwanted {

@@ -46,10 +46,12 @@ use super::report::Reporter;
 use super::secrets::{self, TaskSecrets};
 use super::slots::{Place, Slot};
 use super::spool::Spool;
+use super::usage::{Metered, TaskAccount};
 use super::user::OtherUser;
 use super::warm::WarmRuns;
 use super::workspace::Workspaces;
 use super::{PodConfig, StandIn, WorkerConfig};
+use crate::claimed::milli;
 use crate::process::{
     self, Attempt, Ending, Finished, Returned, StreamKey, StreamTask, Supervisors, Underway,
 };
@@ -184,6 +186,7 @@ impl Runners {
             note: self.for_successor(note),
             checkpoint: process::CheckpointLink::default(),
             residency: note.training.clone().map(|part| process::Residency::of(*part)),
+            metered: note.account.clone().map(|account| Metered { work_id, account }),
         }
     }
 
@@ -201,16 +204,6 @@ impl Runners {
 /// Whether the item reserves processors, memory or GPUs.
 pub(super) fn reserves(item: &work::WorkItem) -> bool {
     milli(item.cpu) > 0 || item.memory_mib > 0 || !item.devices.is_empty()
-}
-
-/// Thousandths of a processor or a GPU.
-#[expect(
-    clippy::cast_possible_truncation,
-    clippy::cast_sign_loss,
-    reason = "an amount beyond both ends becomes the end"
-)]
-fn milli(processors: f64) -> u32 {
-    (processors * 1_000.0).round() as u32
 }
 
 /// The line by which a persistent program gets a task.
@@ -266,6 +259,7 @@ async fn run_in_slot(
     if let Some(stand_in) = &runners.stand_in {
         return stand_in::run(&**stand_in, work_id, slot, holding, reporter).await;
     }
+    let _watched = runners.supervisors.meter.watch(work_id, Arc::new(TaskAccount::of(&item)));
     let preparing = runners.expect_stream(&item);
     gpus::await_probe(&runners.gpu_access, &item).await;
     let checkpoint =
@@ -328,6 +322,7 @@ pub(super) async fn run(
     holding: Holding,
     context: TaskContext<'_>,
 ) -> ItemEnd {
+    let _watched = underway.as_ref().and_then(|_| prepared.attempt.watch());
     let _in_use = context.runners.workspaces.pin(&prepared.note.workspaces);
     prepared.equip_resident(context.runners);
     let Prepared { item, attempt, note: Note { work_id, .. }, .. } = &mut prepared;
@@ -445,6 +440,7 @@ pub(super) async fn go_on(
     let _inputs = runners.data.as_ref().map(|data| data.pin_inherited());
     let work_id = note.work_id;
     let mut attempt = runners.noted(&note);
+    let _watched = attempt.watch();
     let uploads =
         Uploads::begin(work_id, &mut attempt, &holding, TaskContext { runners, reporter });
     let secrets = TaskSecrets::read(&runners.secrets_dir, &note.secrets).await;

@@ -25,6 +25,7 @@ mod runs;
 mod sessions;
 mod stops;
 mod tenants;
+mod usage;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -217,6 +218,7 @@ pub(super) struct Model {
     pub(super) cluster: cluster::Cluster,
     pub(super) access: access::Access,
     pub(super) namespaces: namespaces::Namespaces,
+    pub(super) usage: usage::Usage,
     pub(super) deliveries: Deliveries,
     pub(super) loops: Vec<loops::Loop>,
     /// The rare rules that have applied, so that tests can demand them.
@@ -236,6 +238,7 @@ pub(super) struct Model {
 
 impl Model {
     pub(super) fn apply(&mut self, position: Position, batch: &Batch) -> Vec<Answer> {
+        self.count_until(batch.now.0);
         self.now = self.now.max(batch.now.0);
         if self.at.term != position.term {
             self.tell(Event::TermBegan { term: position.term });
@@ -348,6 +351,7 @@ impl Model {
             C::Provenance(change) => self.change_provenance(change),
             C::ChangeData(change) => self.change_data(change),
             C::ChangeNamespace { scope, change } => self.change_namespace(scope, change),
+            C::ChangeUsage(change) => self.change_usage(change),
             C::ChangeAccess(change) => self.change_access(change),
             C::ChangeTraining { training, change } => self.change_training(training, change),
             C::ChangeOptimization { id, change } => self.change_optimization(id, change),
@@ -379,6 +383,7 @@ impl Model {
 
     fn lose_node(&mut self, node: &NodeId) -> Answer {
         let claims = self.expire_node(node.as_str());
+        self.end_stay(node.as_str());
         self.nodes.retain(|name, (_, by)| *by == ReportedBy::Operator || name != node.as_str());
         self.drained.retain(|name, (_, by)| *by == ReportedBy::Operator || name != node.as_str());
         self.tell(Event::NodeGone { node: node.clone(), claims });

@@ -161,6 +161,7 @@ impl Pairing {
         prop_assert_eq!(reserved.collect::<Vec<_>>(), self.model.reservations());
         self.compare_locks()?;
         self.compare_events()?;
+        self.compare_usage()?;
         for row in &self.model.runs {
             let run = machine.run(&row.id).expect("the model's runs exist");
             let reports = row.games.reports.iter();

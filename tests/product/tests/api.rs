@@ -64,6 +64,7 @@ tests! { with_controller =>
     lifecycle::each_kind_reaches_its_end,
     lifecycle::the_examples_of_the_first_release_run,
     control::a_job_is_suspended_scaled_and_deleted_after_its_time,
+    control::a_job_pauses_at_its_budget_and_goes_on_when_that_is_raised,
     control::a_failure_passes_to_the_job_after_it_and_a_deadline_ends_a_job,
     control::an_inconclusive_gauntlet_goes_on_with_a_larger_pairs_max,
     control::a_work_queue_admits_only_its_namespaces,

@@ -26,6 +26,7 @@ mod steering;
 mod store;
 mod terminal;
 mod upload;
+mod usage;
 mod warm;
 
 use std::path::Path;

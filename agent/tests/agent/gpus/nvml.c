@@ -3,6 +3,7 @@
 // which needs a reset, linked with all others of this state, or divided, which shows two parts of the card.
 // Memory: worn has no spare rows, flipped has an error and an old driver, and healed has an error that needs no reset.
 // A card of 0 mebibytes has unified memory, like a GB10. The state mismatch fails as after an upgrade of the driver.
+// The file load-ID in the working directory has the percent and the used mebibytes of a card. MIG instances tell no load.
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -17,6 +18,7 @@ typedef struct card {
 typedef struct { char old[16]; unsigned domain, bus, device, id, subsystem; char place[32]; } pci;
 typedef struct { unsigned id, scope; long long time, latency; int type, answer; unsigned long long value; } field;
 typedef struct { unsigned version; unsigned long long total, reserved, free, used; } memory;
+typedef struct { unsigned percent; unsigned long long mebibytes; } load;
 
 static card cards[16], parts[2];
 static unsigned count;
@@ -45,8 +47,26 @@ int nvmlDeviceGetHandleByIndex_v2(unsigned index, card **device) {
 int nvmlDeviceGetUUID(card *c, char *text, unsigned length) { snprintf(text, length, "%s", c->id); return OK; }
 int nvmlDeviceGetName(card *c, char *text, unsigned length) { snprintf(text, length, "%s", c->model); return OK; }
 int nvmlDeviceGetPciInfo_v3(card *c, pci *info) { memset(info, 0, sizeof *info); strcpy(info->place, c->place); return OK; }
-int nvmlDeviceGetMemoryInfo_v2(card *c, memory *info) { info->total = c->mebibytes << 20; return c->mebibytes ? OK : NOT_SUPPORTED; }
-int nvmlDeviceGetUtilizationRates(card *c, unsigned rates[2]) { rates[0] = 3; rates[1] = 50; return OK; }
+static load load_of(card *c) {
+  load found = { 3, 0 };
+  char path[80];
+  snprintf(path, sizeof path, "load-%s", c->id);
+  FILE *file = fopen(path, "r");
+  if (!file) return found;
+  if (fscanf(file, "%u %llu", &found.percent, &found.mebibytes) != 2) found.mebibytes = 0;
+  fclose(file);
+  return found;
+}
+int nvmlDeviceGetMemoryInfo_v2(card *c, memory *info) {
+  info->total = c->mebibytes << 20;
+  info->used = load_of(c).mebibytes << 20;
+  return c->mebibytes ? OK : NOT_SUPPORTED;
+}
+int nvmlDeviceGetUtilizationRates(card *c, unsigned rates[2]) {
+  rates[0] = load_of(c).percent;
+  rates[1] = 50;
+  return strcmp(c->state, "divided") ? OK : NOT_SUPPORTED;
+}
 int nvmlDeviceGetP2PStatus(card *c, card *other, int what, int *status) {
   *status = what == 2 && !strcmp(c->state, "linked") && !strcmp(other->state, "linked") ? 0 : 5;
   return OK;

@@ -29,7 +29,7 @@ pub(super) async fn with(token: &str, agent: &Running, line: &str, body: Value) 
     send(if body.is_null() { request } else { request.json(&body) }).await
 }
 
-fn job(run: &str, queue: &str) -> Value {
+pub(super) fn job(run: &str, queue: &str) -> Value {
     json!({ "run_id": run, "queue": queue, "spec": { "job": { "argv": ["echo", "hello"] } } })
 }
 
@@ -142,6 +142,11 @@ async fn a_token_of_one_queue_sees_and_changes_no_other() {
             ("GET /runs/theirs/results", Value::Null, 404),
             ("POST /runs/theirs/cancel", Value::Null, 404),
             ("GET /work/theirs%2F0/logs", Value::Null, 404),
+            ("GET /work/theirs%2F0/utilization", Value::Null, 404),
+            ("GET /runs/theirs/usage", Value::Null, 404),
+            ("PUT /runs/theirs/budget", json!({ "cost": 1 }), 404),
+            ("GET /usage?by=node", Value::Null, 400),
+            ("GET /nodes/a/utilization", Value::Null, 403),
             (&format!("GET /work/{}", item.as_str().unwrap()), Value::Null, 404),
         ] {
             assert_eq!(with(&anna, agent, line, body).await.status, status, "{line}");

@@ -120,6 +120,9 @@ async fn a_browser_sees_runs_after_a_login_alone() {
     }
     for (path, status) in [
         ("/ui/nodes", 200),
+        ("/ui/nodes/none", 404),
+        ("/ui/usage", 200),
+        ("/ui/usage?by=none", 400),
         ("/ui/ratings", 200),
         ("/ui/trainings", 200),
         ("/ui/runs/none", 404),

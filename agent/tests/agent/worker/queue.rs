@@ -192,8 +192,16 @@ async fn heartbeat(State(agent): State<Agent>, Json(body): Json<work::Heartbeat>
     let renewed = u32::try_from(body.claims.len() - lost.len()).unwrap();
     let status = work::Change::Renewed;
     let in_grace = agent.with(|script| script.in_grace.clone());
-    Json(work::Renewed { status, renewed, lost, must_give_back, in_grace, started: false })
-        .into_response()
+    Json(work::Renewed {
+        status,
+        renewed,
+        lost,
+        must_give_back,
+        over_budget: Vec::new(),
+        in_grace,
+        started: false,
+    })
+    .into_response()
 }
 
 /// Does not wait; the worker pauses between its requests.

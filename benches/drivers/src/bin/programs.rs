@@ -63,6 +63,7 @@ async fn measure(count: u32, at_once: u32, clock: Option<&str>) -> io::Result<()
         note: Vec::new(),
         checkpoint: Default::default(),
         residency: None,
+        metered: None,
     };
     let first = since_boot();
     let times = stream::iter(0..count).map(|number| async move {

@@ -5,6 +5,7 @@ use ringrift_wire::optimization::{
     OptimizationSummary, ParameterStatus,
 };
 use ringrift_wire::run::Verdict;
+use ringrift_wire::usage::words::USED_UP;
 
 use crate::output;
 use crate::output::follow::Concerns;
@@ -157,8 +158,9 @@ fn curve(path: &[f64], step: f64) -> String {
 
 pub(super) fn concerns(status: &OptimizationStatus) -> Concerns<'_> {
     let id = &status.summary.optimization_id;
-    let paused = (status.summary.phase == OptimizationPhase::Paused)
-        .then(|| format!("{id} is paused; type `ringrift optimization resume {id}`"));
+    let paused = (status.summary.phase == OptimizationPhase::Paused
+        && !status.why.iter().any(|why| why.starts_with(USED_UP)))
+    .then(|| format!("{id} is paused; type `ringrift optimization resume {id}`"));
     Concerns {
         troubles: status.why.iter().cloned().chain(paused).collect(),
         runs: status.run.as_slice(),

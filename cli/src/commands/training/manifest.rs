@@ -68,6 +68,7 @@ pub(super) async fn run(
     }
     let mut object = manifest::training_object(&start.training_id, &start.queue, start.spec)
         .map_err(|error| Failure::usage(format!("cannot write a Training object: {error}")))?;
+    manifest::put_budget(&mut object, start.budget);
     flags.choose_pods(&mut object["spec"])?;
     set(&mut object["metadata"], "namespace", flags.namespace.as_ref());
     if !flags.object_labels.is_empty() {

@@ -57,8 +57,10 @@ impl SpecFlags {
                 Spelling::default(),
             )
         } else {
-            file::body(path, |training_id, queue, spec| match spec {
-                RunSpec::Training(spec) => Some(StartTraining { training_id, queue, spec: *spec }),
+            file::body(path, |training_id, queue, budget, spec| match spec {
+                RunSpec::Training(spec) => {
+                    Some(StartTraining { training_id, queue, budget, spec: *spec })
+                }
                 _ => None,
             })?
         };

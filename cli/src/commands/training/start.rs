@@ -18,6 +18,7 @@ use serde_json::json;
 
 use super::source::{SpecFlags, TrainingFile};
 use super::{assignment, generation, import, order, python, spec, status, view, watch};
+use crate::input::budget::{BudgetFlags, note_if_kept};
 use crate::input::file;
 use crate::input::program::key_value;
 use crate::output::{self, Failure, print};
@@ -78,6 +79,8 @@ pub(crate) struct NewTraining {
     play_on: bool,
     #[command(flatten)]
     flags: SpecFlags,
+    #[command(flatten)]
+    budget: BudgetFlags,
 }
 
 impl NewTraining {
@@ -114,7 +117,7 @@ impl NewTraining {
         self.flags.apply(client, &mut spec, Path::new("")).await?;
         Ok(TrainingFile {
             declared: spec.clone(),
-            start: StartTraining { training_id, queue, spec },
+            start: StartTraining { training_id, queue, budget: None, spec },
             spelling: Default::default(),
         })
     }
@@ -156,6 +159,7 @@ impl NewTraining {
         if let Some(queue) = self.queue.as_ref().or(of_environment) {
             read.start.queue.clone_from(queue);
         }
+        read.start.budget = self.budget.over(read.start.budget);
         read.start.spec.seed = self.seed.unwrap_or(read.start.spec.seed);
         let games = self.games_from.as_deref().map_or(Ok(self.games.clone()), import::listed)?;
         if games.len() > limits::WINDOW_SHARDS_MAX {
@@ -253,6 +257,7 @@ pub(super) async fn run(
     }
     let started = reply.map_err(|it| file::respelled(it, &spelling))?;
     let id = started.training_id.parse::<RunId>().map_err(|it| Failure::failed(it.to_string()))?;
+    note_if_kept(client, id.as_str(), start.budget).await;
     if started.revision == 0 && started.settled == 0 && declared != start.spec {
         declare(client, &id, declared, &start.spec).await;
     }

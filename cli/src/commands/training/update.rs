@@ -10,6 +10,7 @@ use serde_json::json;
 
 use super::source::{SpecFlags, TrainingFile};
 use super::{assignment, order, python, spec, status, view};
+use crate::input::budget::note_if_kept;
 use crate::input::program::key_value;
 use crate::output::{self, Failure, print};
 
@@ -45,6 +46,7 @@ pub(super) async fn run(
     if let Some(path) = &file {
         let TrainingFile { start, declared: of_file, .. } =
             flags.read(client, path, python::root_of(&current, path).as_deref()).await?;
+        note_if_kept(client, id.as_str(), start.budget).await;
         flagged = start.spec;
         declared = Some(of_file);
         if current.upload.is_none() {

@@ -4,6 +4,7 @@ use ringrift_wire::training::{
     GenerationState, GenerationStatus, ModelFile, ReignStatus, RemovalStatus, RevisionStatus,
     TrainingList, TrainingPhase, TrainingStatus, TrainingSummary,
 };
+use ringrift_wire::usage::words::USED_UP;
 
 use crate::output;
 use crate::output::follow::Concerns;
@@ -212,7 +213,7 @@ pub(super) fn show(status: &TrainingStatus) {
 pub(super) fn concerns(status: &TrainingStatus) -> Concerns<'_> {
     let id = &status.summary.training_id;
     let paused = (status.summary.phase == TrainingPhase::Paused
-        && !status.why.iter().any(|it| it.contains("paused itself")))
+        && !status.why.iter().any(|it| it.contains("paused itself") || it.starts_with(USED_UP)))
     .then(|| format!("{id} is paused; type `ringrift training resume {id}`"));
     let needs_person = |sentence: &&String| {
         sentence.contains("`ringrift ") || sentence.contains(" cannot begin: ")

@@ -11,9 +11,11 @@ use utoipa::ToSchema as _;
 use super::bounds::spec;
 
 /// The fields of a resource that are no part of an HTTP spec.
-const OUTSIDE_SPEC: [&str; 13] = [
+const OUTSIDE_SPEC: [&str; 15] = [
     "activeDeadlineSeconds",
     "after",
+    "budget.cost",
+    "budget.gpuHours",
     "clusterName",
     "deleteChampion",
     "engineName",

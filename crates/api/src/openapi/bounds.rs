@@ -108,6 +108,8 @@ fn of_queue() -> Vec<Constraint> {
         ("AcquireLock.ttl_seconds", seconds(limits::LOCK_TTL_MIN, limits::LOCK_TTL_MAX)),
         ("QueueSettings.weight", range(1, limits::QUEUE_WEIGHT_MAX)),
         ("Capacity.gpu_devices", range(0, limits::NODE_GPUS_MAX)),
+        ("NodeReport.price", range(0, limits::AMOUNT_MAX)),
+        ("NodeReport.runs NodeReport.idle_tasks", items(0, limits::USAGE_REPORT_ROWS_MAX)),
         ("Resources.cpu Resources.gpus Quiet.seconds", json!({ "minimum": 0 })),
     ]
 }
@@ -119,6 +121,10 @@ fn of_runs() -> Vec<Constraint> {
             range(0, limits::PRIORITY_MAX),
         ),
         ("JobSpec.argv Program.argv GameRunner.argv", items(1, limits::TASK_WORDS_MAX)),
+        (
+            "Budget.gpu_hours Budget.cost",
+            json!({ "exclusiveMinimum": 0, "maximum": limits::AMOUNT_MAX }),
+        ),
         ("JobSpec.completions", range(1, limits::RUN_ITEMS_MAX)),
         (
             "JobSpec.parallelism Program.parallelism ChangeRun.parallelism Play.window",

@@ -58,16 +58,21 @@ pub(crate) async fn dashboard(
         event.severity() > Severity::Info
             || matches!(event.kind(), ModelPromoted | NodeBack | NodeDrained | Note)
     };
-    let (runs, nodes, events) = app.requests.view_own(|machine| {
+    let (runs, nodes, idle, events) = app.requests.view_own(|machine| {
         (
             of_runs::listed(&app.requests, machine, ""),
             capacities(machine),
+            super::idle_tasks(machine),
             newest(machine, u64::MAX, LATELY_SHOWN, matters),
         )
     })?;
     shown(
-        overview_with(&app, Insight::Open { runs: &runs, nodes: &nodes, events: &events }, made)
-            .await,
+        overview_with(
+            &app,
+            Insight::Open { runs: &runs, nodes: &nodes, idle: &idle, events: &events },
+            made,
+        )
+        .await,
     )
 }
 

@@ -6,7 +6,7 @@ use axum::extract::{Path, Query, State};
 use axum::http::{HeaderValue, Uri, header};
 use axum::response::{IntoResponse as _, Response};
 use ringrift_core::command::Refusal;
-use ringrift_core::id::{RunId, WorkId};
+use ringrift_core::id::{NodeId, RunId, WorkId};
 use ringrift_core::machine::Machine;
 use ringrift_node::requests::failure::Failure;
 use ringrift_node::requests::{Requests, convert};
@@ -20,11 +20,12 @@ use ringrift_wire::problem::{Code, Problem};
 use ringrift_wire::rows::Row;
 use ringrift_wire::run::RunStatus;
 use ringrift_wire::task::Task;
+use ringrift_wire::usage::utilization::{Utilization, UtilizationQuery};
 use ringrift_wire::work::{LogsQuery, WorkItem};
 use ringrift_worker::logs::Record;
 use serde::Deserialize;
 
-use super::{Shown, Unshown, has_failed, recent_runs, shown};
+use super::{Shown, Unshown, has_failed, of_nodes, recent_runs, shown};
 use crate::AppState;
 use crate::v1::reports::jobs::JobCopy;
 use crate::v1::reports::{RunView, Selection};
@@ -164,19 +165,28 @@ async fn item_view(app: &AppState, name: &str, attempt: Option<u32>) -> Result<I
         .and_then(|it| Some((it.work_id.as_ref()?, it.node_id.as_ref()?, it.attempts)));
     let of_item =
         item.as_ref().and_then(|it| Some((&it.work_id, it.claimed_by.as_ref()?, it.attempts)));
-    let output = match of_task.or(of_item) {
+    let (output, utilization) = match of_task.or(of_item) {
         Some((id, node, attempts)) => {
-            let item = Named {
-                id: convert::id("work_id", id)?,
-                node: Some(convert::id("node_id", node)?),
-                attempts: Some(attempts),
-                end: None,
-            };
-            output(app, item, attempt, OUTPUT_BYTES_SHOWN).await
+            let id = convert::id("work_id", id)?;
+            let node: NodeId = convert::id("node_id", node)?;
+            let item = Named { id, node: Some(node.clone()), attempts: Some(attempts), end: None };
+            let query = UtilizationQuery { attempt, ..UtilizationQuery::default() };
+            let (output, samples) = tokio::join!(
+                output(app, item, attempt, OUTPUT_BYTES_SHOWN),
+                of_nodes::samples(app, &node, Some(id), query)
+            );
+            (output, samples.unwrap_or_default())
         }
-        None => Err("It has not begun.".to_owned()),
+        None => (Err("It has not begun.".to_owned()), Utilization::default()),
     };
-    Ok(ItemView { name: name.to_owned(), run, task, item, attempt, output })
+    let files = match run.as_ref().zip(index) {
+        Some((run, index)) => {
+            let id = convert::id("run_id", &run.run_id)?;
+            requests.view_own(|machine| convert::outputs::of_task(machine, &id, index))?
+        }
+        None => Vec::new(),
+    };
+    Ok(ItemView { name: name.to_owned(), run, task, item, attempt, output, utilization, files })
 }
 
 async fn row_of(app: &AppState, run: &str, index: u32) -> Result<Row, Failure> {

@@ -105,6 +105,10 @@ pub(crate) async fn heartbeat(
             let lost = lost.iter().map(ToString::to_string).collect();
             // The leader has just applied the heartbeat, so it knows the time.
             let must_give_back = replica.read(|machine| machine.must_give_back(&node));
+            let over_budget = replica.read(|machine| {
+                let ids = held.iter().map(|(id, _)| *id).filter(|id| machine.is_over_budget(*id));
+                ids.map(|id| id.to_string()).collect()
+            });
             replica.read(|machine| held.retain(|(id, token)| machine.is_in_grace(*id, *token)));
             let in_grace = held.iter().map(|(id, _)| id.to_string()).collect();
             Ok(Json(Renewed {
@@ -112,6 +116,7 @@ pub(crate) async fn heartbeat(
                 renewed,
                 lost,
                 must_give_back,
+                over_budget,
                 in_grace,
                 started,
             }))

@@ -40,7 +40,7 @@ const DRAIN_TIMEOUT: Duration = Duration::from_secs(30);
 /// Blobs of one page.
 const PAGE_MAX: usize = 1_000;
 
-fn digest(text: &str) -> Result<BlobId, Failure> {
+pub(crate) fn digest(text: &str) -> Result<BlobId, Failure> {
     text.parse().map_err(|problem: String| Failure::invalid("digest", problem))
 }
 

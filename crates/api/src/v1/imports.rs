@@ -29,7 +29,7 @@ pub(crate) async fn check(
     State(app): State<AppState>,
     JsonBody(plan): JsonBody<ImportPlan>,
 ) -> Answer<ImportPlan> {
-    let StartTraining { training_id, queue, spec } = plan.start.clone();
+    let StartTraining { training_id, queue, budget: _, spec } = plan.start.clone();
     let id: RunId = convert::id("training_id", &training_id)?;
     let queue: QueueName = convert::id("queue", &queue)?;
     let mut spec = training_specs::admitted(&app, &id, spec).await?;

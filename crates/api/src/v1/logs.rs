@@ -7,12 +7,11 @@ use std::io::{self, SeekFrom};
 use std::path::PathBuf;
 use std::time::Duration;
 
+use axum::Json;
 use axum::body::Body;
 use axum::extract::{FromRef, Path, State};
 use axum::http::{HeaderValue, Method, header};
 use axum::response::{IntoResponse, Response};
-use axum::routing::get;
-use axum::{Json, Router};
 use futures::StreamExt as _;
 use ringrift_core::command::Refusal;
 use ringrift_core::id::{NodeId, WorkId};
@@ -233,22 +232,12 @@ pub(crate) async fn curves_here(
 
 /// The folder with the files of attempts on this node.
 #[derive(Clone)]
-pub(crate) struct Spool(PathBuf);
+pub(crate) struct Spool(pub(crate) PathBuf);
 
 impl FromRef<AppState> for Spool {
     fn from_ref(app: &AppState) -> Self {
         Self(app.port.spool.clone())
     }
-}
-
-/// All that a runner in a pod serves: the files of its attempts, and a sign of life.
-pub(crate) fn of_runner(spool: PathBuf) -> Router {
-    Router::new()
-        .route("/health", get(async || ()))
-        .route("/spool/{work_id}", get(here))
-        .route("/spool/{work_id}/curves", get(curves_here))
-        .route("/spool/{work_id}/usage", get(usage_here))
-        .with_state(Spool(spool))
 }
 
 const fn content_type(record: Record) -> &'static str {

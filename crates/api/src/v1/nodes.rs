@@ -134,6 +134,7 @@ fn capacities_in(machine: &Machine, names: impl RangeBounds<NodeId>) -> Vec<Node
         reserved_gpu_milli: reserved.gpus.values().copied().map(u64::from).sum(),
         held: Some(machine.held_by(node).count() as u64),
         restarts_within_seconds: stated.capacity.restarts_within.map(convert::seconds),
+        price: machine.price(node).map(convert::usage::money),
     });
     nodes.collect()
 }

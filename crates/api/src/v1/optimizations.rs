@@ -50,6 +50,7 @@ pub(crate) fn status(requests: &Requests, id: &RunId) -> Result<OptimizationStat
             OptimizationPlan::Wait(reason) => Some(reason),
             OptimizationPlan::Go(_) | OptimizationPlan::Rest => None,
         };
+        let why = convert::usage::exhaustion(machine, id).or(why);
         Ok::<_, Failure>((why, run, it))
     });
     let (why, run, it) = seen??;
@@ -82,11 +83,14 @@ async fn steer(
 )]
 pub(crate) async fn start(
     State(app): State<AppState>,
-    JsonBody(StartOptimization { optimization_id, queue, mut spec }): JsonBody<StartOptimization>,
+    JsonBody(StartOptimization { optimization_id, queue, budget, mut spec }): JsonBody<
+        StartOptimization,
+    >,
 ) -> Answer<OptimizationSummary> {
     let requests = Arc::clone(&app.requests);
     books::index(&app, "spec.", &mut spec.play).await?;
     let id: RunId = convert::id(ID, &optimization_id)?;
+    let budget = super::runs::budget_command(&requests, &id, budget)?;
     let spec = convert::optimization::spec(&id, spec)
         .map_err(|failure| failure.rename(|field| format!("spec.{field}")))?;
     let change = OptimizationChange::Start {
@@ -95,6 +99,7 @@ pub(crate) async fn start(
         owner: None,
     };
     requests.commit(Command::ChangeOptimization { id: id.clone(), change }).await?;
+    super::runs::give_budget(&requests, &id, budget).await?;
     summary(&requests, &id).await
 }
 

@@ -27,9 +27,10 @@ use ringrift_wire::problem::{Code, Problem};
 use ringrift_wire::run::{LedgerPair, RunKind, RunStatus};
 use ringrift_wire::task::Task;
 use ringrift_wire::training::{StepCurves, TrainingStatus};
+use ringrift_wire::usage::UsageOfRun;
 
 use self::jobs::JobCopy;
-use super::{curves, optimizations, runs, tasks, trainings};
+use super::{curves, optimizations, runs, tasks, trainings, usage};
 use crate::AppState;
 use crate::middleware::body::UrlQuery;
 use crate::middleware::reply::Answer;
@@ -41,7 +42,7 @@ const ROWS_SHOWN: usize = 10;
 pub(crate) enum RunView {
     Job(RunStatus, JobParts),
     Games(RunStatus, MatchupPath, Option<Question>, Lineup, Vec<LedgerPair>),
-    Training(RunStatus, Box<TrainingStatus>, Vec<String>, StepCurves),
+    Training(RunStatus, Box<TrainingStatus>, Vec<String>, StepCurves, Box<UsageOfRun>),
     Optimization(RunStatus, Box<OptimizationStatus>),
 }
 
@@ -95,8 +96,9 @@ impl RunView {
                     .flat_map(|training| machine.runs_of(training));
                 Vec::from_iter(runs.map(|run| run.id.to_string()))
             })?;
+            let used = usage::of_run(requests, &id).await?;
             let steps = curves::of_training(app, &id, None).await?;
-            return Ok(Self::Training(status, Box::new(training), kept, steps));
+            return Ok(Self::Training(status, Box::new(training), kept, steps, Box::new(used)));
         }
         let Some(run) = run else {
             return Ok(Self::Optimization(status, Box::new(optimizations::status(requests, &id)?)));
@@ -132,8 +134,8 @@ impl RunView {
                 gauntlet::page(run, path, *question, lineup, last, made)
             }
             Self::Games(run, _, _, lineup, last) => tournament::page(run, lineup, last, made),
-            Self::Training(run, status, kept, steps) => {
-                training::page(status, run, kept, steps, made)
+            Self::Training(run, status, kept, steps, used) => {
+                training::page(status, run, kept, steps, used, made)
             }
             Self::Optimization(run, status) => optimization::page(status, run, made),
         }
@@ -143,7 +145,7 @@ impl RunView {
         match self {
             Self::Job(..) | Self::Optimization(..) => Vec::new(),
             Self::Games(run, path, ..) => gauntlet::charts(run, path),
-            Self::Training(_, status, ..) => training::charts(status),
+            Self::Training(_, status, _, _, used) => training::charts(status, used),
         }
     }
 

@@ -12,6 +12,7 @@ use ringrift_core::machine::Machine;
 use ringrift_core::run::change::RunChange;
 use ringrift_core::run::{Run, RunSpec};
 use ringrift_core::training::TrainingChange;
+use ringrift_core::usage::UsageChange;
 use ringrift_node::requests::convert::loops::LoopStart;
 use ringrift_node::requests::failure::Failure;
 use ringrift_node::requests::session::SessionSlot;
@@ -21,6 +22,7 @@ use ringrift_wire::run::{
     ChangeRun, DisownQuery, Disowned, LedgerPage, LedgerQuery, OwnedQuery, OwnedRun, OwnedRuns,
     RunList, RunQuery, RunSpec as WireSpec, RunStatus, RunsQuery, Submit, SubmitOutcome, Submitted,
 };
+use ringrift_wire::usage::Budget;
 
 use super::{books, isolation, lineage, tables, training_specs};
 use crate::AppState;
@@ -76,6 +78,47 @@ pub(crate) async fn replace(
 /// `replacement` is as in [`SubmissionOrigin`].
 async fn register(
     app: AppState,
+    submit: Submit,
+    replacement: Option<SessionSlot>,
+) -> Answer<Submitted> {
+    let requests = Arc::clone(&app.requests);
+    let run = convert::id("run_id", &submit.run_id)?;
+    let budget = budget_command(&requests, &run, submit.budget)?;
+    let submitted = register_spec(app, submit, replacement).await?;
+    give_budget(&requests, &run, budget).await?;
+    Ok(submitted)
+}
+
+/// A repeated submission leaves a budget as it is, since somebody may have raised it.
+pub(super) async fn give_budget(
+    requests: &Requests,
+    run: &RunId,
+    command: Option<Command>,
+) -> Result<(), Failure> {
+    if let Some(command) = command
+        && requests.view_own(|machine| machine.budget_of(run).is_none())?
+    {
+        requests.commit(command).await?;
+    }
+    Ok(())
+}
+
+/// The command that gives a new run its budget. It is checked first, so that no run starts whose budget would be refused.
+pub(super) fn budget_command(
+    requests: &Requests,
+    run: &RunId,
+    budget: Option<Budget>,
+) -> Result<Option<Command>, Failure> {
+    let Some(budget) = budget else { return Ok(None) };
+    let budget = convert::usage::budget("budget.", budget)?;
+    let command = Command::ChangeUsage(UsageChange::SetBudget { run: run.clone(), budget });
+    let supported = requests.check_format(std::slice::from_ref(&command));
+    supported.map_err(|text| Failure::problem(Code::Unsupported, text).at("budget"))?;
+    Ok(Some(command))
+}
+
+async fn register_spec(
+    app: AppState,
     mut submit: Submit,
     replacement: Option<SessionSlot>,
 ) -> Answer<Submitted> {
@@ -98,6 +141,7 @@ async fn register(
         pool,
         train_pool,
         prepare_pool,
+        budget: _,
         mut spec,
     } = submit;
     let run = convert::id("run_id", &run_id)?;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::{Path, State};
-use ringrift_core::command::{Command, FORMAT_10, Reply};
+use ringrift_core::command::{Command, FORMAT_10};
 use ringrift_core::id::RunId;
 use ringrift_core::machine::Machine;
 use ringrift_core::run::{Play, RunSpec, TournamentSpec, opening};
@@ -50,20 +50,20 @@ async fn summary(requests: &Requests, id: &RunId) -> Answer<TrainingSummary> {
 )]
 pub(crate) async fn start(
     State(app): State<AppState>,
-    JsonBody(StartTraining { training_id, queue, spec }): JsonBody<StartTraining>,
+    JsonBody(StartTraining { training_id, queue, budget, spec }): JsonBody<StartTraining>,
 ) -> Answer<TrainingSummary> {
     let requests = Arc::clone(&app.requests);
     let id: RunId = convert::id("training_id", &training_id)?;
+    let budget = runs::budget_command(&requests, &id, budget)?;
     let spec = training_specs::admitted(&app, &id, spec).await?;
     let change = TrainingChange::Start {
         queue: convert::id("queue", &queue)?,
         spec: Box::new(spec),
         owner: None,
     };
-    match requests.commit(Command::ChangeTraining { training: id.clone(), change }).await? {
-        Reply::RunAccepted { fresh: _ } => summary(&requests, &id).await,
-        other => Err(Failure::unexpected(&other)),
-    }
+    requests.commit(Command::ChangeTraining { training: id.clone(), change }).await?;
+    runs::give_budget(&requests, &id, budget).await?;
+    summary(&requests, &id).await
 }
 
 /// All Trainings.
@@ -114,7 +114,11 @@ pub(crate) async fn status(
             machine.runs_of(&training).filter(|run| run.ended.is_none()),
         );
         Ok::<_, Failure>((
-            machine.ask_planner(&training, now, |planner| planner.why()),
+            convert::usage::exhaustion(machine, id).into_iter().chain(machine.ask_planner(
+                &training,
+                now,
+                |planner| planner.why(),
+            )),
             machine.training_warnings(&training, now),
             runs,
             training,

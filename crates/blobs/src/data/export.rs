@@ -28,23 +28,9 @@ impl Data {
         id: BlobId,
         bytes: u64,
     ) -> Result<ArchiveObject, DataError> {
-        let mut content = self.without_copy(id).await?.fuse();
-        let mut head = Vec::new();
-        while head.len() < HEAD_BYTES
-            && let Some(piece) = content.try_next().await?
-        {
-            head.extend_from_slice(&piece);
-        }
-        let is_tree = may_be_tree(&head);
-        let mut content = stream::iter([Ok(Bytes::from(head))]).chain(content).boxed();
-        if is_tree {
-            content = match self.as_tar(content).await? {
-                Some(tar) => {
-                    path.push_str(".tar");
-                    tar
-                }
-                None => self.without_copy(id).await?,
-            };
+        let (content, is_tar) = self.as_file(id).await?;
+        if is_tar {
+            path.push_str(".tar");
         }
         let hasher = Arc::new(Mutex::new(blake3::Hasher::new()));
         let feeding = Arc::clone(&hasher);
@@ -55,6 +41,26 @@ impl Data {
         let hasher = hasher.lock().unwrap_or_else(PoisonError::into_inner);
         let checksum = BlobId(hasher.finalize().into()).to_string();
         Ok(ArchiveObject { path, bytes: hasher.count(), checksum })
+    }
+
+    /// A blob as other programs read it, and whether it is a directory that has become a tar file.
+    pub async fn as_file(&self, id: BlobId) -> Result<(Content, bool), DataError> {
+        let mut content = self.without_copy(id).await?.fuse();
+        let mut head = Vec::new();
+        while head.len() < HEAD_BYTES
+            && let Some(piece) = content.try_next().await?
+        {
+            head.extend_from_slice(&piece);
+        }
+        let is_tree = may_be_tree(&head);
+        let content = stream::iter([Ok(Bytes::from(head))]).chain(content).boxed();
+        if !is_tree {
+            return Ok((content, false));
+        }
+        match self.as_tar(content).await? {
+            Some(tar) => Ok((tar, true)),
+            None => Ok((self.without_copy(id).await?, false)),
+        }
     }
 
     /// `None` if the blob is no tree after all.

@@ -11,6 +11,7 @@ mod reservation;
 mod stored;
 mod tournament;
 mod training;
+mod usage;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -75,6 +76,7 @@ pub(super) fn tell() -> Story {
     story.near_limits();
     story.released_games();
     story.namespaces();
+    story.usage();
     story
 }
 

@@ -31,6 +31,7 @@ use crate::ratings::RatingsChange;
 use crate::run::Ending;
 use crate::run::change::RunChange;
 use crate::training::{Lesson, TrainingChange, TrainingSpec, TrainingStep};
+use crate::usage::UsageChange;
 
 impl Command {
     /// Leaves out that the CPUs of threads are required, in a format that reduces no CPUs and cannot store this.
@@ -85,6 +86,12 @@ impl Command {
                     | NamespaceChange::HandOver
                     | NamespaceChange::Purge,
             } => FORMAT_12,
+            Self::ChangeUsage(
+                UsageChange::Report { node: _, report: _ }
+                | UsageChange::SetBudget { run: _, budget: _ }
+                | UsageChange::Exhaust(_)
+                | UsageChange::SetLag(_),
+            ) => FORMAT_12,
             Self::ChangeRun { run: _, version: _, change } => of_run_change(change),
             Self::SetQueue { queue: _, settings } => of_queue(settings),
             Self::SetCapacity { node: _, capacity, by: _ } => {

@@ -120,6 +120,9 @@ kinds! {
     RunChanged = "run_changed", Info, [], "a run was suspended, resumed or extended, or got another parallelism or priority",
         "{run_id} has other settings",
         { run_id: Text, suspended: MaybeFlag, parallelism: MaybeNumber, priority: MaybeNumber }
+    BudgetReached = "budget_reached", Error, [], "a run, a Training or an Optimization was paused at its budget",
+        "{run_id} is paused, since {message}. To go on, raise the limit with `ringrift budget {run_id}`",
+        { run_id: Text, message: Text }
     ArrayCancelled = "array_cancelled", Info, [], "the unfinished items of an array were cancelled",
         "{items} items of {array_id} were cancelled",
         { array_id: Text, items: Number }

@@ -259,6 +259,23 @@ impl Frozen {
         of_run.chain(of_training).chain(output_files).chain(of_failed_tasks)
     }
 
+    /// The bytes of the blobs of a run or a Training on nodes, with all copies, and in the object store.
+    #[must_use]
+    pub fn bytes_of(&self, id: &RunId) -> [u64; 2] {
+        let catalog = self.catalog();
+        let mut on_nodes: u64 = 0;
+        let mut in_store: u64 = 0;
+        for id in catalog.with_parts(self.products_of(id)) {
+            let Some(blob) = catalog.blobs().get(&id) else { continue };
+            on_nodes =
+                on_nodes.saturating_add(blob.bytes.saturating_mul(blob.holders.len() as u64));
+            if catalog.store().blobs.contains(&id) {
+                in_store = in_store.saturating_add(blob.bytes);
+            }
+        }
+        [on_nodes, in_store]
+    }
+
     /// Searches for the blobs that nothing retains.
     #[must_use]
     pub fn clean_up(&self, now: Moment) -> CleanUp {

@@ -8,7 +8,7 @@ use alloc::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use crate::access::{Access, AccessChange, Principal, Role};
-use crate::command::{Command, Refusal, Reply};
+use crate::command::{Command, FORMAT_12, Refusal, Reply};
 use crate::data::{BlobId, DataChange};
 use crate::event::Event;
 use crate::id::{CallerName, QueueName, RunId, SessionId, WorkId};
@@ -21,13 +21,14 @@ use crate::queue::item::{NewItem, Predecessor};
 use crate::queue::pool;
 use crate::queue::resources::ReportedBy;
 use crate::training::{TrainingChange, TrainingStep};
+use crate::usage::UsageChange;
 
 /// The callers that caused events, runs and sessions.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Authors {
     /// By the number of the event; at most as many as events are kept.
     events: BTreeMap<u64, CallerName>,
-    /// For runs that are kept.
+    /// For runs, Trainings and Optimizations that are kept.
     pub(super) runs: BTreeMap<RunId, CallerName>,
     /// For open sessions.
     pub(super) sessions: BTreeMap<SessionId, CallerName>,
@@ -217,6 +218,7 @@ impl Machine {
         match command {
             Command::Claim(claim) | Command::ClaimItem { claim, .. } => claim.node.as_str() == own,
             Command::Heartbeat { node, .. }
+            | Command::ChangeUsage(UsageChange::Report { node, .. })
             | Command::Provenance(ProvenanceChange::Report { node, .. }) => node.as_str() == own,
             Command::SetCapacity { by, .. } | Command::DrainNode { by, .. } => {
                 *by == ReportedBy::Agent
@@ -295,6 +297,7 @@ impl Machine {
             | Command::RetryFrom { run, .. }
             | Command::RetryWith { run, .. }
             | Command::ForgetRun { run } => has_run(run),
+            Command::ChangeUsage(UsageChange::SetBudget { run, .. }) => self.has_run_in(own, run),
             Command::Cancel { work_id } | Command::Redrive { work_id } => {
                 self.has_item_in(own, *work_id)
             }
@@ -332,6 +335,13 @@ impl Machine {
             {
                 authors.runs.insert(run.clone(), caller.clone());
             }
+        }
+        if let Command::ChangeTraining { training: id, .. } | Command::ChangeOptimization { id, .. } =
+            command
+            && reply == Ok(Reply::RunAccepted { fresh: true })
+            && self.facts.format >= FORMAT_12
+        {
+            authors.runs.insert(id.clone(), caller.clone());
         }
         authors.events = authors.events.split_off(&events.first_kept());
         reply

@@ -10,7 +10,7 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 
-use crate::command::{FORMAT_10, Refusal, Reply};
+use crate::command::{FORMAT_10, FORMAT_12, Refusal, Reply};
 use crate::event::Event;
 use crate::id::WorkId;
 use crate::limits;
@@ -90,6 +90,7 @@ impl Machine {
         if self.facts.format >= FORMAT_10 {
             Arc::make_mut(&mut self.facts.catalog).descend_from(former);
         }
+        self.pass_over_usage(now);
         self.pass_over(now.since(self.facts.now));
         self.facts.events.begin_epoch(self.facts.mode_epoch);
         self.record(Event::ClusterNamed { cluster_id: cluster_id.to_string() });
@@ -138,7 +139,11 @@ impl Machine {
 
     pub(super) fn raise_format(&mut self, format: u16) -> Reply {
         self.note_placement(format);
+        let begins_accounts = self.facts.format < FORMAT_12 && format >= FORMAT_12;
         self.facts.format = self.facts.format.max(format);
+        if begins_accounts {
+            self.open_all_holdings();
+        }
         self.migrate_checkpoints();
         Reply::Done
     }

@@ -203,6 +203,7 @@ fn blobs_from_runner(command: &Command) -> Vec<BlobId> {
         | Command::ClaimItem { .. }
         | Command::DrainNode { .. }
         | Command::ChangeRun { .. }
+        | Command::ChangeUsage(_)
         | Command::SubmitRunAfter { .. }
         | Command::StepJob { .. }
         | Command::CancelTask { .. }

@@ -93,6 +93,7 @@ impl Machine {
         self.end_stops(node, |_| true);
         self.newest_first(node).into_iter().for_each(|id| self.note_lapse(id));
         let claims = self.end_claims(node, |_| true);
+        self.facts.accounts.end_stay(node, self.facts.now);
         if self.is_counted_on(node) {
             self.note_loss(node);
             self.facts.capacities.remove(node);

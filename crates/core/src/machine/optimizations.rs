@@ -73,6 +73,7 @@ impl Machine {
             }
             OptimizationChange::Resume => {
                 let (optimization, run) = known?;
+                self.check_budget(id)?;
                 // After a failed run, the user may have repaired the engine.
                 let has_failed = self
                     .run_of(&optimization)
@@ -119,6 +120,7 @@ impl Machine {
             return Err(invalid(ID, format!("belongs to {owner}; delete its object")));
         }
         self.drop_child(run, *submitted);
+        self.forget_run_usage(id);
         self.facts.optimizations.remove(id);
         self.facts.outputs.remove(id);
         self.facts.provenance.forget(id);
@@ -131,6 +133,7 @@ impl Machine {
         let owned = self.facts.optimizations.get(id).filter(|it| it.owner.is_some());
         if let Some((run, submitted)) = owned.and_then(|it| Some((it.run_id()?, it.submitted))) {
             self.drop_child(&run, submitted);
+            self.forget_run_usage(id);
             self.facts.optimizations.remove(id);
             self.facts.outputs.remove(id);
             self.facts.provenance.forget(id);

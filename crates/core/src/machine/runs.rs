@@ -355,6 +355,7 @@ impl Machine {
     /// Removes a run with its results and its records, and keeps its id from being used again. No blob is deleted here: the
     /// next clean-up forgets those that are no longer retained.
     pub(super) fn drop_run(&mut self, id: &RunId) {
+        self.forget_run_usage(id);
         if let Some(run) = self.facts.runs.remove(id) {
             self.index.remove_run(&run);
             self.index.results.resize(&run, results::bytes_of(&run), 0);

@@ -28,6 +28,7 @@ mod tasks;
 mod tenants;
 mod trainings;
 mod trial;
+mod usage;
 mod why;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -200,6 +200,8 @@ impl Machine {
             }
             TrainingChange::Pause => self.set_training_state(id, TrainingState::Paused)?,
             TrainingChange::Resume { generations } => {
+                self.training(id)?;
+                self.check_budget(id)?;
                 generations.iter().try_for_each(|last| self.set_last_generation(id, *last))?;
                 self.training(id)?.resumed = self.facts.now;
                 self.training(id)?.unarchived.outlives_owner = false;
@@ -356,6 +358,7 @@ impl Machine {
 
     pub(super) fn remove_training(&mut self, id: &RunId) -> Result<Reply, Refusal> {
         self.drop_all_stages(id)?;
+        self.forget_run_usage(id);
         self.facts.trainings.remove(id);
         self.facts.outputs.remove(id);
         self.facts.provenance.forget(id);

@@ -110,8 +110,8 @@ impl Explainer<'_> {
         };
         match &item.state {
             state if state.is_suspended() => {
-                let run = item.origin().map(|origin| origin.run.clone());
-                run.map(|run| Reason::Suspended { run }).into_iter().collect()
+                let run = item.origin().map(|origin| &origin.run);
+                run.map(|run| self.machine.suspension_of(run)).into_iter().collect()
             }
             State::Delayed { until } if self.machine.waits_for_holders(&item) => {
                 vec![Reason::AbsentHolders(until.since(self.machine.facts.now))]

@@ -84,6 +84,7 @@ pub(crate) fn event(event: &Event) -> Option<String> {
         | Event::PairDiffers { .. }
         | Event::RatingsChanged { .. }
         | Event::RatingsFull { .. }
+        | Event::BudgetReached { .. }
         | Event::Note(_)
         | Event::ReceiverFailed { .. }
         | Event::AccessChanged(_) => {

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use ringrift_core::queue::resources::Gpu;
+use ringrift_worker::usage::{GpuLoad, GpuLoads};
 
 use super::inventory::{Inventory, PhysicalGpu};
 use crate::mebibytes;
@@ -19,8 +20,8 @@ const INTEGRATED: [u64; 12] = [
 /// Every card that ROCm supports has more. This recognises integrated graphics of other versions.
 const INTEGRATED_MIB_MAX: u32 = 2_048;
 
-/// Reads the devices of the system below `root`; `None` if it has no card.
-pub(super) fn find(root: &Path) -> Option<Inventory> {
+/// The directories of the cards in the topology of the system below `root`.
+fn nodes(root: &Path) -> Option<Vec<PathBuf>> {
     let topology = root.join("sys/class/kfd/kfd/topology/nodes");
     let mut numbers: Vec<u32> = fs::read_dir(&topology)
         .ok()?
@@ -33,6 +34,12 @@ pub(super) fn find(root: &Path) -> Option<Inventory> {
         .map(|number| topology.join(number.to_string()))
         .filter(|node| text(&node.join("gpu_id")).parse::<u64>().is_ok_and(|id| id != 0))
         .collect();
+    Some(nodes)
+}
+
+/// Reads the devices of the system below `root`; `None` if it has no card.
+pub(super) fn find(root: &Path) -> Option<Inventory> {
+    let nodes = nodes(root)?;
     let read = |name| {
         Vec::from_iter(
             nodes.iter().map(|node| property(&text(&node.join("properties")), name).unwrap_or(0)),
@@ -63,6 +70,29 @@ pub(super) fn find(root: &Path) -> Option<Inventory> {
         }
         Ok(_) | Err(_) => Inventory { cards, ..Inventory::default() },
     })
+}
+
+/// The id of each card, with the directory that has its load.
+pub(super) fn devices(root: &Path) -> Vec<(String, PathBuf)> {
+    let cards = find(root).unwrap_or_default().cards;
+    let with_nodes = cards.into_iter().zip(nodes(root).unwrap_or_default());
+    let devices =
+        with_nodes.filter(|(card, _)| !card.gpus.is_empty()).filter_map(|(card, node)| {
+            let minor = property(&text(&node.join("properties")), "drm_render_minor")?;
+            Some((card.id, root.join(format!("sys/class/drm/renderD{minor}/device"))))
+        });
+    devices.collect()
+}
+
+pub(super) fn loads(devices: &[(String, PathBuf)]) -> GpuLoads {
+    let load = |device: &Path| GpuLoad {
+        percent: text(&device.join("gpu_busy_percent")).parse().ok(),
+        memory_mib: text(&device.join("mem_info_vram_used"))
+            .parse()
+            .ok()
+            .map(|bytes: u64| bytes >> 20),
+    };
+    devices.iter().map(|(id, device)| (id.clone(), load(device))).collect()
 }
 
 /// `None` for integrated graphics.
@@ -113,8 +143,9 @@ mod tests {
             fs::create_dir_all(node.join("mem_banks/0")).unwrap();
             fs::write(node.join("gpu_id"), format!("{}\n", number * 100)).unwrap();
             fs::write(node.join("name"), "ip discovery\n").unwrap();
-            let properties =
-                format!("gfx_target_version {version}\nunique_id {unique_id}\nhive_id {hive}\n");
+            let properties = format!(
+                "gfx_target_version {version}\nunique_id {unique_id}\nhive_id {hive}\ndrm_render_minor 1{number:02}\n"
+            );
             fs::write(node.join("properties"), properties).unwrap();
             let bank = format!("heap_type {}\nsize_in_bytes {}\n", number.min(1), mib << 20);
             fs::write(node.join("mem_banks/0/properties"), bank).unwrap();
@@ -137,6 +168,16 @@ mod tests {
             cards.into_iter().flat_map(|card| card.gpus).collect::<Vec<_>>(),
             [gpu("2", 0), gpu("GPU-0000000000008f6d", 4), gpu("GPU-0000000000008f6e", 4)]
         );
+        let device = root.path().join("sys/class/drm/renderD110/device");
+        fs::create_dir_all(&device).unwrap();
+        fs::write(device.join("gpu_busy_percent"), "87\n").unwrap();
+        fs::write(device.join("mem_info_vram_used"), "3145728\n").unwrap();
+        let loads = loads(&devices(root.path()));
+        assert_eq!(
+            loads["GPU-0000000000008f6d"],
+            GpuLoad { percent: Some(87), memory_mib: Some(3) }
+        );
+        assert_eq!((loads.len(), loads["2"]), (3, GpuLoad::default()));
         node(12, 90_010, 65_520, 0x8f6e, 7);
         let ids = Vec::from_iter(find(root.path()).unwrap().cards.into_iter().map(|card| card.id));
         assert_eq!(ids[3..], ["GPU-0000000000008f6d", "4", "5"]);

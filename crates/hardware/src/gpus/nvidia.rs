@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::io::{self, Write as _};
-use std::os::unix::process::ExitStatusExt as _;
+use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
 use std::path::Path;
 use std::process::{Command, Output};
 
@@ -63,10 +63,24 @@ pub(super) fn is_expected(root: &Path, variable: impl Fn(&str) -> Option<String>
     is_assigned || root.join("dev/nvidiactl").exists() || (!is_container && devices.any(is_card))
 }
 
-fn run(program: &Path, arguments: &[&str]) -> io::Result<Output> {
+fn command(program: &Path, arguments: &[&str]) -> Command {
     let inherited = std::env::var_os("LD_LIBRARY_PATH").and_then(|path| path.into_string().ok());
     let path: Vec<_> = libraries::path().into_iter().chain(inherited).collect();
-    Command::new(program).args(arguments).env("LD_LIBRARY_PATH", path.join(":")).output()
+    let mut command = Command::new(program);
+    command.args(arguments).env("LD_LIBRARY_PATH", path.join(":"));
+    command
+}
+
+fn run(program: &Path, arguments: &[&str]) -> io::Result<Output> {
+    command(program, arguments).output()
+}
+
+/// Becomes `crates/gpu-probe`, which prints the loads. Returns only with an error.
+pub(super) fn watch() -> io::Error {
+    match Embedded::nvml() {
+        Ok(program) => Embedded::explain_start(command(&program.path(), &["watch"]).exec()),
+        Err(error) => error,
+    }
 }
 
 /// Asks by `crates/gpu-probe`. That fails without the library, and if the C library of this machine is too old for it.

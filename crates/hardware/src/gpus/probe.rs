@@ -9,11 +9,12 @@ use std::process::{ExitCode, Output, Stdio};
 use clap::Parser;
 use ringrift_core::queue::resources::Gpu;
 use ringrift_worker::gpus::{AMD_VARIABLE, GpuAccess, HIP_VARIABLE, NVIDIA_VARIABLE};
+use ringrift_worker::usage::LoadCommand;
 use serde::{Deserialize, Serialize};
 use tokio::process::Command;
 
 use super::inventory::{self, Inventory, PhysicalGpu};
-use super::{amd, libraries, nvidia};
+use super::{amd, libraries, load, nvidia};
 
 /// The part of the agent's environment that concerns a probe.
 const INHERITED: [&str; 7] = [
@@ -68,6 +69,9 @@ struct ProbeArgs {
     /// Report a fault if there are fewer GPUs than this
     #[arg(long, value_name = "N", default_value_t = 0)]
     expect: u16,
+    /// Instead, print the load and the used memory of all GPUs each second
+    #[arg(long)]
+    watch: bool,
 }
 
 /// Starts probes.
@@ -90,12 +94,18 @@ impl GpuProbe {
             .unwrap_or_else(|error| Found::failed(format!("cannot query GPUs: {error}")))
     }
 
+    /// The command by which a worker follows the load of the GPUs.
+    #[must_use]
+    pub fn load_command(&self) -> LoadCommand {
+        let arguments = vec!["probe".to_owned(), "--watch".to_owned()];
+        LoadCommand { program: self.program.clone(), arguments, environment: inherited() }
+    }
+
     async fn ask(&self) -> io::Result<Found> {
-        let inherited = INHERITED.map(|name| Some((name, std::env::var_os(name)?)));
         let mut command = Command::new(&self.program);
         command.arg("probe").arg(format!("--expect={}", self.expected));
         command.args(self.devices.iter().map(|name| format!("--gpu-devices={name}")));
-        command.env_clear().envs(inherited.into_iter().flatten()).kill_on_drop(true);
+        command.env_clear().envs(inherited()).kill_on_drop(true);
         let Output { status, stdout, stderr } = command.stdin(Stdio::null()).output().await?;
         if !stderr.is_empty() {
             tracing::warn!(said = %String::from_utf8_lossy(&stderr).trim(), "the GPU probe wrote to stderr");
@@ -105,10 +115,19 @@ impl GpuProbe {
     }
 }
 
+fn inherited() -> Vec<(String, OsString)> {
+    let variables = INHERITED.map(|name| Some((name.to_owned(), std::env::var_os(name)?)));
+    variables.into_iter().flatten().collect()
+}
+
 /// Carries out `ringrift-agent probe`. `words` begin with `probe`.
 #[must_use]
 pub fn main(words: impl Iterator<Item = OsString>) -> ExitCode {
     let mut args = ProbeArgs::parse_from(words);
+    if args.watch {
+        let _nobody_reads = writeln!(io::stderr(), "cannot watch the GPUs: {}", load::watch());
+        return ExitCode::FAILURE;
+    }
     args.gpu_devices.retain(|name| !name.is_empty());
     let written = serde_json::to_string_pretty(&find(&args))
         .map_err(io::Error::other)

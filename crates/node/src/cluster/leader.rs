@@ -5,6 +5,7 @@
 //! twice without harm: a tick only lets time pass, and a planner's step is valid for one version of
 //! its run only.
 
+mod accounts;
 mod archives;
 mod arrivals;
 mod format;
@@ -50,6 +51,7 @@ pub fn run(
                 health::watch(&consensus, &gossip),
                 arrivals::announce(&consensus, &gossip),
                 pairs::send(&consensus),
+                accounts::keep(&consensus),
                 format::raise_format(&consensus)
             );
         };

@@ -117,8 +117,12 @@ impl Watcher {
                 Some(found) = looking.join_next() => {
                     overdue_at = None;
                     let mut found = found.unwrap_or_else(|error| Found::failed(error.to_string()));
-                    self.report_idle(&std::mem::take(&mut found.busy_percent));
+                    let busy = std::mem::take(&mut found.busy_percent);
+                    self.report_idle(&busy);
                     self.learn(found);
+                    self.access.send_modify(|access| {
+                        access.iter_mut().for_each(|access| access.busy_percent.clone_from(&busy));
+                    });
                 }
                 () = tokio::time::sleep(patience.unwrap_or_default()), if patience.is_some() => {
                     overdue_at = None;
@@ -176,6 +180,7 @@ impl Watcher {
             if found.access.is_amd { amd_driver_version() } else { found.driver_version.clone() };
         self.access.send_replace(Some(GpuAccess {
             count: found.gpus.len(),
+            ids: found.gpus.iter().map(|gpu| gpu.id.clone()).collect(),
             models,
             driver,
             ..found.access.clone()

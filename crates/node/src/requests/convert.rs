@@ -21,6 +21,7 @@ pub mod provenance;
 pub mod run;
 pub mod task;
 pub mod training;
+pub mod usage;
 mod warm;
 pub mod words;
 

@@ -470,6 +470,11 @@ pub struct ResourceArgs {
     /// vote and its blobs to others, and exits at that time
     #[arg(long, env = "RINGRIFT_UNTIL", value_name = "TIME")]
     pub until: Option<String>,
+
+    /// The price of this machine for an hour, such as 1.25. `ringrift usage` then shows the cost of its tasks and of its idle
+    /// time. Use one currency for all machines
+    #[arg(long, env = "RINGRIFT_PRICE", value_name = "AMOUNT")]
+    pub price: Option<String>,
 }
 
 impl ResourceArgs {

@@ -129,6 +129,8 @@ pub struct Config {
     pub leave_timeout: Option<Duration>,
     /// The capacity given by flags.
     pub given: Given,
+    /// The price of the machine for an hour.
+    pub price: Option<f64>,
     /// Percent of the disk that may be in use before this agent takes no new tasks.
     pub disk_limit: u8,
     /// Mebibytes a second at which it fetches data; `None` for no limit.
@@ -233,6 +235,7 @@ impl Config {
             spot,
             leave_timeout: resources::time("--leave-timeout", args.leave_timeout.as_deref())?,
             given,
+            price: resources::price(&args.resources)?,
             disk_limit: resources::disk_limit(args.disk_limit, args.legacy_api, &data_dir),
             data_dir,
             data_rate: args.data_rate,

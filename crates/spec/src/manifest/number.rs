@@ -50,7 +50,11 @@ impl Amount {
         })
     }
 
-    pub(crate) fn decimal(self, field: &str) -> Converted<f64> {
+    /// A price or a limit.
+    ///
+    /// # Errors
+    /// If it is no finite number.
+    pub fn decimal(self, field: &str) -> Converted<f64> {
         read(field, &json!(self), "a number such as 2 or \"0.5\"", |it| {
             text(it).parse::<f64>().ok().filter(|number| number.is_finite())
         })

@@ -1,7 +1,7 @@
 //! Parts of the schemas of custom resources. They need no `kube`, which the agent must not link.
 
 use schemars::transform::Transform;
-use schemars::{Schema, json_schema};
+use schemars::{Schema, SchemaGenerator, json_schema};
 use serde_json::{Value, json};
 
 /// The pattern of an object's name.
@@ -46,6 +46,12 @@ pub(crate) fn without_null(schema: &mut Schema) {
     if let Some(Value::Array(words)) = schema.get_mut("enum") {
         words.retain(Value::is_string);
     }
+}
+
+/// A price or a limit: a whole number, or a decimal one as a text.
+#[must_use]
+pub fn decimal(_generator: &mut SchemaGenerator) -> Schema {
+    amount(0, crate::limits::AMOUNT_MAX.into(), r"^[0-9]{1,9}(\.[0-9]{1,9})?$")
 }
 
 /// A whole number within bounds, or a text of a pattern.

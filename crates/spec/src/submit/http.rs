@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use crate::budget::Budget;
 use crate::gauntlet::http::{GauntletSpec, Stop};
 use crate::id::DEFAULT_QUEUE;
 use crate::job::http::JobSpec;
@@ -40,6 +41,9 @@ pub struct Submit {
     /// Another pool for its `prepare` step.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub prepare_pool: Option<String>,
+    /// The limits at which it pauses.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub budget: Option<Budget>,
     /// Its kind and its spec.
     pub spec: RunSpec,
 }
@@ -57,6 +61,7 @@ impl Submit {
             pool: None,
             train_pool: None,
             prepare_pool: None,
+            budget: None,
             spec,
         }
     }

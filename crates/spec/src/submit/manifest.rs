@@ -13,6 +13,7 @@ use serde_json::Value;
 pub use self::deprecated::DeprecatedField;
 pub use self::object::{API_VERSION, job_object, training_object};
 pub use self::spelling::Spelling;
+use crate::budget::{Budget, BudgetManifest};
 use crate::control::Control;
 use crate::gauntlet::manifest::GauntletSpec;
 use crate::job::manifest::JobSpec;
@@ -84,6 +85,30 @@ pub fn run(kind: &str, mut spec: Value) -> Result<(String, RunSpec), ManifestErr
         }
     };
     manifest.map_err(inside("spec"))?.into_http(Target::Agents)
+}
+
+/// Takes the budget out of the spec of a resource in a file, since HTTP has it beside the spec.
+///
+/// # Errors
+/// [`ManifestError`] for a limit that is unknown or out of range.
+pub fn take_budget(spec: &mut Value) -> Result<Option<Budget>, ManifestError> {
+    let Some(mut budget) = take(spec, "budget") else { return Ok(None) };
+    // A file may have the fractions that a resource must quote.
+    for limit in budget.as_object_mut().into_iter().flat_map(|limits| limits.values_mut()) {
+        if limit.is_f64() {
+            *limit = limit.to_string().into();
+        }
+    }
+    let manifest = serde_json::from_value::<BudgetManifest>(budget)
+        .map_err(|error| ManifestError::new("spec.budget", format!("cannot be read: {error}")))?;
+    manifest.into_http().map(Some).map_err(inside("spec.budget"))
+}
+
+/// Writes a budget into an object.
+pub fn put_budget(object: &mut Value, budget: Option<Budget>) {
+    if let Some(budget) = budget {
+        object["spec"]["budget"] = serde_json::json!(BudgetManifest::from(budget));
+    }
 }
 
 /// Removes the field at a path such as `template.image`, and returns it unless it is null.

@@ -1,12 +1,15 @@
 //! The page of one task or work item: why it waits, or why it failed.
 
 use ringrift_core::run::tasks::in_one_line;
-use ringrift_wire::task::{Task, TaskStatus};
+use ringrift_wire::task::{StoredOutput, Task, TaskStatus};
+use ringrift_wire::usage::utilization::Utilization;
 use ringrift_wire::work::{ItemStatus, WorkItem};
 
 use super::action;
+use super::load::{self, Timeline};
 use crate::figures::{command_line, moment, or_dash, shortened, span, took};
 use crate::frame::{Made, Page, Section};
+use crate::parts::table::{Cell, Table};
 use crate::parts::{Fact, Link, Part, log};
 
 /// Bytes from the end of an attempt's output.
@@ -14,6 +17,8 @@ pub const OUTPUT_BYTES_SHOWN: u64 = 16 * 1024;
 /// Characters of an error in the lead, and of a command or a result.
 const LEAD_CHARS_MAX: usize = 300;
 const CODE_CHARS_MAX: usize = 2_000;
+/// The start of a digest, which is enough to recognise a file.
+const DIGEST_CHARS_MAX: usize = 20;
 /// The newest attempts get a tab.
 const TABS_MAX: u32 = 10;
 
@@ -32,17 +37,21 @@ pub struct ItemView {
     pub attempt: Option<u32>,
     /// The end of that attempt's output, or the reason for which there is none.
     pub output: Result<String, String>,
+    /// The samples of that attempt. A short one has none.
+    pub utilization: Utilization,
+    /// The files that it has stored.
+    pub files: Vec<StoredOutput>,
 }
 
 /// The page.
 #[must_use]
 pub fn page(view: &ItemView, made: Made) -> Page {
-    let ItemView { name, run, task, item, attempt, output } = view;
+    let ItemView { name, run, task, item, attempt, output, utilization, files } = view;
     let task = task.as_ref();
     let item = item.as_ref();
-    let node = or_dash(
-        item.and_then(|it| it.claimed_by.clone()).or(task.and_then(|it| it.node_id.clone())),
-    );
+    let holder =
+        item.and_then(|it| it.claimed_by.clone()).or(task.and_then(|it| it.node_id.clone()));
+    let node = or_dash(holder.clone());
     let attempts = item.map(|it| it.attempts).or(task.map(|it| it.attempts)).unwrap_or(0);
     let (answer, lead) = answer(view, &node);
     let starts = item.and_then(|it| it.starts).unwrap_or(attempts);
@@ -63,6 +72,10 @@ pub fn page(view: &ItemView, made: Made) -> Page {
         Ok(text) => Part::Log(log::spans(text)),
         Err(reason) => Part::Text(reason.clone()),
     });
+    main.extend(downloads(name, files));
+    if !utilization.samples.is_empty() {
+        main.extend(load::parts(utilization, Timeline::SinceStart));
+    }
     let command =
         item.and_then(|it| it.config.get("argv")).map(|words| command_line(words.strings()));
     let result =
@@ -93,10 +106,26 @@ pub fn page(view: &ItemView, made: Made) -> Page {
         .into_iter()
         .chain(run.iter().map(|it| Link::run(&it.run_id)))
         .collect();
+    let mut buttons = Vec::from_iter(run.iter().flat_map(|run| action::of_run(run, made)));
+    buttons.extend(holder.map(|node| Link { text: "Node".to_owned(), ..Link::node(&node) }));
     Page::new(Section::Runs, answer, lead)
         .at(path, name)
-        .with(run.iter().map(|run| Part::Buttons(action::of_run(run, made))))
+        .with([Part::Buttons(buttons)])
         .split(main, vec![Part::heading("Task", ""), Part::Facts(facts)])
+}
+
+fn downloads(name: &str, files: &[StoredOutput]) -> Vec<Part> {
+    let run = name.split('/').next().unwrap_or(name);
+    let row = |StoredOutput { path, digest }: &StoredOutput| {
+        let plain =
+            path.replace(|letter: char| !letter.is_ascii_alphanumeric() && letter != '.', "-");
+        let saved_as = format!("{run}-{plain}");
+        let link = Link::new(&saved_as, format!("/ui/files/{digest}/{saved_as}"));
+        [Cell::link(link), Cell { is_code: true, ..Cell::verbatim(digest, DIGEST_CHARS_MAX) }]
+    };
+    Table::new([("Download", ""), ("Digest", "m")], files.iter().map(row))
+        .slim()
+        .under("Files", "a directory comes as a tar file")
 }
 
 fn answer(ItemView { run, task, item, .. }: &ItemView, node: &str) -> (String, String) {

@@ -3,6 +3,7 @@
 use ringrift_wire::run::{Phase, RunStatus};
 use ringrift_wire::status::{LowDisk, PeerState, Status};
 use ringrift_wire::tenancy::NodeCapacity;
+use ringrift_wire::usage::IdleTask;
 
 use super::{action, run};
 use crate::figures::{amount, count, moment};
@@ -21,9 +22,10 @@ pub fn counts(
     status: &Status,
     runs: &[RunStatus],
     nodes: &[NodeCapacity],
+    idle: &[IdleTask],
     made: Made,
 ) -> [usize; 2] {
-    let needs = all(status, runs, nodes, made);
+    let needs = all(status, runs, nodes, idle, made);
     let failed = needs.iter().filter(|need| need.mark.is_bad()).count();
     [failed, needs.len() - failed]
 }
@@ -33,6 +35,7 @@ pub(super) fn all(
     status: &Status,
     runs: &[RunStatus],
     nodes: &[NodeCapacity],
+    idle: &[IdleTask],
     made: Made,
 ) -> Vec<Need> {
     let set_aside = nodes.iter().flat_map(|node| {
@@ -48,6 +51,7 @@ pub(super) fn all(
     needs.extend(status.peers.iter().filter_map(|(id, peer)| {
         Some(about_nodes(Mark::warn("clock skew"), id, peer.clock_warning()?))
     }));
+    needs.extend(of_idle_tasks(idle));
     needs.sort_by_key(|need| !need.mark.is_bad());
     needs
 }
@@ -65,6 +69,9 @@ fn about_nodes(mark: Mark, name: &str, text: String) -> Need {
 fn of_run(run: &RunStatus, made: Made) -> Option<Need> {
     let at = run.ended_at.unwrap_or(run.submitted_at);
     let (mark, text, word) = match run::stuck(run) {
+        _ if run.is_exhausted() => {
+            (Mark::warn("budget"), format!("is paused: {}", run.message), "submitted")
+        }
         Some(reason) => {
             (Mark::warn("stuck"), format!("cannot start: {}", reason.message), "submitted")
         }
@@ -81,6 +88,28 @@ fn of_run(run: &RunStatus, made: Made) -> Option<Need> {
         text,
         since,
         buttons: buttons.into_iter().collect(),
+    })
+}
+
+/// All in one sentence, since the tasks of a Job usually share the cause.
+fn of_idle_tasks(idle: &[IdleTask]) -> Option<Need> {
+    let (longest, others) = idle.split_first()?;
+    let mut text = longest.in_words();
+    if !others.is_empty() {
+        let names = Vec::from_iter(others.iter().take(NAMES_MAX).map(|task| task.name.as_str()));
+        let more = if others.len() > NAMES_MAX {
+            format!(" and {} more", others.len() - NAMES_MAX)
+        } else {
+            String::new()
+        };
+        text += &format!("; also idle: {}{more}", names.join(", "));
+    }
+    Some(Need {
+        mark: Mark::warn("idle GPU"),
+        subject: Link::work(&longest.name),
+        text,
+        since: String::new(),
+        buttons: vec![Link { text: "Node".to_owned(), ..Link::node(&longest.node_id) }],
     })
 }
 

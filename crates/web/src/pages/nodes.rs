@@ -133,7 +133,7 @@ fn row(
         if drain.is_some() { Action::Undrain } else { Action::Drain }.button(name, made)
     });
     [
-        Cell::of(name).more(role),
+        Cell::link(Link::node(name)).more(role),
         state,
         gpus.unwrap_or_else(|| Cell::of("–")),
         Cell::of(or_dash(cpus)),

@@ -4,6 +4,7 @@ use ringrift_wire::event::Event;
 use ringrift_wire::run::{Phase, RunKind, RunStatus};
 use ringrift_wire::status::{Status, WorkStats};
 use ringrift_wire::tenancy::NodeCapacity;
+use ringrift_wire::usage::IdleTask;
 
 use super::nodes::reserved_gpus;
 use super::{events, login, needs, run, runs};
@@ -40,6 +41,8 @@ pub enum Insight<'a> {
         runs: &'a [RunStatus],
         /// The nodes with known capacity.
         nodes: &'a [NodeCapacity],
+        /// The tasks that leave their GPUs idle.
+        idle: &'a [IdleTask],
         /// The newest events that people care about, newest first.
         events: &'a [Event],
     },
@@ -49,11 +52,11 @@ pub enum Insight<'a> {
 #[must_use]
 pub fn page(overview: &Overview<'_>, made: Made) -> Page {
     let Overview { status, work, insight } = *overview;
-    let (runs, nodes, events) = match insight {
-        Insight::Open { runs, nodes, events } => (runs, nodes, events),
+    let (runs, nodes, idle, events) = match insight {
+        Insight::Open { runs, nodes, idle, events } => (runs, nodes, idle, events),
         Insight::Closed => Default::default(),
     };
-    let mut needs = needs::all(status, runs, nodes, made);
+    let mut needs = needs::all(status, runs, nodes, idle, made);
     let is_closed = matches!(insight, Insight::Closed);
     let answer = match needs.len() {
         0 if is_closed => "The cluster works".to_owned(),

@@ -1,6 +1,8 @@
 //! The parts that all runs have, on their own pages and in lists.
 
 use ringrift_wire::run::{MatchupStatus, Phase, RunFailure, RunKind, RunStatus, Verdict};
+use ringrift_wire::usage::UsageOfRun;
+use ringrift_wire::usage::words::figure;
 use ringrift_wire::work::{Pending, PendingReason};
 
 use super::action;
@@ -42,6 +44,23 @@ pub(super) fn time(run: &RunStatus, made: Made) -> Fact {
     }
 }
 
+/// The hours, the cost and the budget of a run.
+pub(super) fn usage_facts(UsageOfRun { amounts, budget, .. }: &UsageOfRun) -> Vec<Fact> {
+    let hours = amounts
+        .gpu_load()
+        .map(|load| Fact::new("GPU hours", figure(amounts.gpu_hours), format!("load {load}")));
+    let cpu = Fact::new("CPU hours used", figure(amounts.cpu_busy_hours), "");
+    let cost = (amounts.cost > 0.0).then(|| Fact::new("Cost", figure(amounts.cost), ""));
+    let budget = budget.map(|budget| {
+        Fact::new(
+            "Budget",
+            if budget.exhausted { "used up" } else { "not used up" },
+            budget.to_string(),
+        )
+    });
+    [hours, Some(cpu), cost, budget].into_iter().flatten().collect()
+}
+
 /// The setup, and the nodes that are left out.
 pub(super) fn directory(run: &RunStatus) -> Vec<Part> {
     let texts = [("Setup", run.setup.clone()), ("Unused nodes", run.left_out_sentence())];
@@ -72,6 +91,9 @@ fn state(run: &RunStatus) -> Cell {
             (None, format!("✓ {}", run.message))
         }
         (Phase::Succeeded | Phase::Cancelled | Phase::Unknown(_), _) => (None, run.message.clone()),
+        (Phase::Active, _) if run.is_exhausted() => {
+            (Some(Mark::warn("budget")), run.message.clone())
+        }
         (Phase::Active, Some(reason)) if stuck(run).is_some() => {
             (Some(Mark::warn("stuck")), reason.message.clone())
         }

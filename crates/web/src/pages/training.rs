@@ -2,6 +2,7 @@
 
 mod crosstable;
 mod curves;
+mod usage;
 
 use ringrift_core::training::Stage;
 use ringrift_wire::run::RunStatus;
@@ -9,6 +10,7 @@ use ringrift_wire::training::{
     GenerationState, GenerationStatus, ReignStatus, RevisionStatus, StepCurves, TrainingStatus,
     TrainingSummary,
 };
+use ringrift_wire::usage::UsageOfRun;
 
 use super::action::Action;
 use super::run;
@@ -77,6 +79,7 @@ pub fn page(
     run: &RunStatus,
     kept: &[String],
     newest: &StepCurves,
+    used: &UsageOfRun,
     made: Made,
 ) -> Page {
     let TrainingSummary { phase, settled, generations_max, games, champion, .. } = &status.summary;
@@ -114,6 +117,7 @@ pub fn page(
     ];
     let rollback =
         status.champion_before().and_then(|_| Action::Rollback.button(&run.run_id, made));
+    let [of_usage, beside_usage] = usage::columns(status, used);
     Page {
         section: Some(Section::Training),
         path: vec![Link::new("Training", "/ui/trainings")],
@@ -127,6 +131,7 @@ pub fn page(
         doubts.into_iter().filter(|(holds, _)| *holds).map(|(_, text)| Part::Note(text.to_owned())),
     )
     .with(curves::scores(status).into_iter().map(Part::Chart))
+    .split(of_usage, beside_usage)
     .with(metrics(status))
     .with(within_step(newest))
     .with(crosstable::parts(status))
@@ -137,11 +142,12 @@ pub fn page(
 
 /// All plots of a Training.
 #[must_use]
-pub fn charts(status: &TrainingStatus) -> Vec<Chart> {
+pub fn charts(status: &TrainingStatus, used: &UsageOfRun) -> Vec<Chart> {
     strength(status)
         .into_iter()
         .chain(curves::scores(status))
         .chain(curves::metrics(status))
+        .chain(usage::charts(status, used))
         .collect()
 }
 

@@ -164,6 +164,15 @@ fn fraction(tick: f64) -> String {
     if is_short { format!("{sign}{size}") } else { format!("{sign}{size:e}") }
 }
 
+#[expect(clippy::cast_possible_truncation, reason = "it counts pairs or generations")]
+fn counts(ends: [f64; 2]) -> impl Iterator<Item = (f64, String)> {
+    ticks(ends, 1.0).map(|tick| (tick, count(tick as u64)))
+}
+
+fn fractions(ends: [f64; 2]) -> impl Iterator<Item = (f64, String)> {
+    ticks(ends, 0.0).map(|tick| (tick, fraction(tick)))
+}
+
 impl Chart {
     pub(crate) fn new(
         captions: Captions<'_>,
@@ -172,7 +181,7 @@ impl Chart {
         ends: [[f64; 2]; 2],
     ) -> Self {
         let levels = ticks(ends[1], 1.0).map(|tick| (tick, signed(tick, 0)));
-        Self::with_levels(captions, remark, finding, ends, levels)
+        Self::with_ticks(captions, remark, finding, ends, counts(ends[0]), levels)
     }
 
     /// The same for values of any magnitude.
@@ -182,15 +191,25 @@ impl Chart {
         finding: String,
         ends: [[f64; 2]; 2],
     ) -> Self {
-        let levels = ticks(ends[1], 0.0).map(|tick| (tick, fraction(tick)));
-        Self::with_levels(captions, remark, finding, ends, levels)
+        Self::with_ticks(captions, remark, finding, ends, counts(ends[0]), fractions(ends[1]))
     }
 
-    fn with_levels(
+    /// The same with any magnitude on the lower axis too.
+    pub(crate) fn of_amounts(
         captions: Captions<'_>,
         remark: String,
         finding: String,
         ends: [[f64; 2]; 2],
+    ) -> Self {
+        Self::with_ticks(captions, remark, finding, ends, fractions(ends[0]), fractions(ends[1]))
+    }
+
+    fn with_ticks(
+        captions: Captions<'_>,
+        remark: String,
+        finding: String,
+        ends: [[f64; 2]; 2],
+        marks: impl Iterator<Item = (f64, String)>,
         levels: impl Iterator<Item = (f64, String)>,
     ) -> Self {
         let name = captions.name.to_owned();
@@ -205,9 +224,8 @@ impl Chart {
             );
             chart.write([first, value], [-8, 4], "end", text);
         }
-        for value in ticks(ends[0], 1.0) {
-            #[expect(clippy::cast_possible_truncation, reason = "it counts pairs or generations")]
-            chart.write([value, low], [0, 20], "mid", count(value as u64));
+        for (value, text) in marks {
+            chart.write([value, low], [0, 20], "mid", text);
         }
         chart.write([last, low], [0, 36], "end", captions.unit.to_owned());
         chart

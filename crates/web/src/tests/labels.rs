@@ -82,14 +82,14 @@ fn an_optimization_shows_its_verdict_and_values() {
     assert_says(&sound(&page, MADE), &["did not pass", "−30 to +12", "alert(", ">312<", ">250<"]);
 }
 
-fn generation(number: u32) -> Value {
+pub(super) fn generation(number: u32) -> Value {
     json!({
         "generation": number, "state": "rejected", "player": 0, "games": 1, "positions": 1, "excluded": false,
         "task_seconds": 1, "model": "blake3:0123456789",
     })
 }
 
-fn training_with(fields: Value) -> ringrift_wire::training::TrainingStatus {
+pub(super) fn training_with(fields: Value) -> ringrift_wire::training::TrainingStatus {
     let program = json!({ "argv": [], "env": {} });
     let status = json!({
         "training_id": "hex", "queue": "default", "phase": "complete", "started_at": NOW, "settled": 12,
@@ -110,7 +110,14 @@ fn the_crosstable_shows_a_loss_to_a_much_older_champion() {
     });
     let status = training_with(json!({ "generations": Vec::from_iter(generations) }));
     let page = sound(
-        &training::page(&status, &run_of("training", json!({})), &[], &Default::default(), MADE),
+        &training::page(
+            &status,
+            &run_of("training", json!({})),
+            &[],
+            &Default::default(),
+            &unused(),
+            MADE,
+        ),
         MADE,
     );
     assert_says(&page, &[">g2</th>", ">g38</th>"]);
@@ -131,7 +138,14 @@ fn each_metric_has_a_plot_with_its_gaps_and_the_changes() {
         "revisions": [{ "revision": 1, "generation": 3, "at": NOW, "fields": fields }],
     }));
     let page = sound(
-        &training::page(&status, &run_of("training", json!({})), &[], &Default::default(), MADE),
+        &training::page(
+            &status,
+            &run_of("training", json!({})),
+            &[],
+            &Default::default(),
+            &unused(),
+            MADE,
+        ),
         MADE,
     );
     assert_says(
@@ -147,7 +161,14 @@ fn a_generation_has_its_digest_and_links_to_kept_runs() {
     let status = training_with(json!({ "generations": [generation(11), generation(12)] }));
     let run = run_of("training", json!({ "run_id": "hex" }));
     let page = sound(
-        &training::page(&status, &run, &["hex.g12.gate".to_owned()], &Default::default(), MADE),
+        &training::page(
+            &status,
+            &run,
+            &["hex.g12.gate".to_owned()],
+            &Default::default(),
+            &unused(),
+            MADE,
+        ),
         MADE,
     );
     assert_says(&page, &["/ui/runs?q=hex.g12.", ">g11 <small>01234567<", "blake3:abcdefabcdef"]);

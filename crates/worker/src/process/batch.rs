@@ -60,6 +60,7 @@ async fn of_persistent_program(
     let Some(supervisor) = first.supervisors.take_idle(first) else {
         return BatchResult::default();
     };
+    supervisor.serve(first);
     let command = ProgramKey::of(first);
     let alike = attempts.into_iter().take_while(|(attempt, _)| command.is_of(attempt));
     let tasks: Vec<Task> = alike.map(|(it, mut deadline)| it.task(deadline.at())).collect();
@@ -77,6 +78,7 @@ async fn of_programs(
     let Ok(supervisor) = first.supervisors.take().await.and_then(|it| it.ready_for(first)) else {
         return BatchResult::default();
     };
+    supervisor.serve(first);
     let mut prepared = Vec::new();
     let mut programs = Vec::new();
     let late = since_boot().saturating_add(BATCH_TIME_MAX);
@@ -173,7 +175,7 @@ async fn exchange(
                 finish(reply::read(&line), Captured { stdout, stderr, usage })
             }
             // `BatchOver` follows. The program is tried singly, and its error is reported then.
-            Report::NotStarted { .. } => {}
+            Report::NotStarted { .. } | Report::Reading => {}
             Report::BatchOver { is_busy: true } => return SupervisorState::Busy,
             Report::BatchOver { is_busy: false } => return SupervisorState::Free,
             Report::Returned { .. } => break,

@@ -3,13 +3,16 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use ringrift_spec::id::WorkId;
 use ringrift_supervisor::{Order, Report};
+use ringrift_system::clock::since_boot;
 use rustix::process::Pid;
 
 use super::captured::Captured;
 use super::checkpoint::CheckpointDir;
 use super::supervisor::Supervisor;
 use super::{Attempt, Deadline, Ending, object, reply};
+use crate::usage::{Meter, Phase};
 
 /// Dropping it leaves the program to the next agent if there will be one, or kills it with all its processes.
 #[derive(Debug)]
@@ -21,11 +24,23 @@ pub(super) struct Child {
     is_asked: bool,
     /// Whether `NaN` and infinities in its reply become strings instead of null.
     keeps_non_finite: bool,
+    /// The meter with the item of its task, if that is measured.
+    metered: Option<(Meter, WorkId)>,
 }
 
 impl Child {
     pub(super) fn new(supervisor: Supervisor, attempt: &Attempt) -> Self {
+        let meter = &attempt.supervisors.meter;
+        if let (Some(metered), Some(pid)) = (&attempt.metered, supervisor.serve(attempt)) {
+            let phase = match (supervisor.group, &attempt.reply) {
+                (Some(_running), _) => Phase::Work,
+                (None, Some(_persistent)) => Phase::Launch { has_task: None },
+                (None, None) => Phase::Launch { has_task: Some(since_boot()) },
+            };
+            meter.begin_program(metered.work_id, pid, &attempt.log, phase);
+        }
         Self {
+            metered: attempt.metered.as_ref().map(|metered| (meter.clone(), metered.work_id)),
             supervisor,
             ending: None,
             captured: Captured::default(),
@@ -59,6 +74,12 @@ impl Child {
                     let line =
                         if self.keeps_non_finite { object::quote_non_finite(&line) } else { line };
                     Some(reply::read(&line))
+                }
+                Some(Report::Reading) => {
+                    self.metered
+                        .iter()
+                        .for_each(|(meter, work_id)| meter.note_first_read(*work_id));
+                    None
                 }
                 // These come before a child is made.
                 Some(Report::Returned { .. } | Report::BatchOver { .. }) => None,
@@ -121,6 +142,9 @@ impl Child {
         mut self,
         attempt: &Attempt,
     ) -> (Ending, Captured, Option<EarlierSupervisor>) {
+        if let Some((meter, work_id)) = &self.metered {
+            meter.end_program(*work_id);
+        }
         let mut inherited = None;
         match &self.ending {
             Some(

@@ -13,7 +13,7 @@ use std::time::Duration;
 use std::{fs, io, thread};
 
 use gauge::MemoryGauge;
-pub(super) use gauge::MemoryLevel;
+pub(crate) use gauge::{MemoryLevel, resident as resident_bytes};
 use tokio_util::sync::CancellationToken;
 
 use super::Ending;

@@ -21,8 +21,9 @@ use super::checkpoint::{CheckpointDir, CheckpointRoot};
 use super::idle::{IdlePrograms, StreamKey, StreamTask};
 use super::pod_memory::{MemoryLevel, PodMemory};
 use super::shared_memory::{InUse, SharedMemory};
-use super::tree::groups_in_session;
 use super::{Attempt, DISCONNECTED_MAX, Interruption, KILL_WAIT_MAX};
+use crate::process_tree::groups_in_session;
+use crate::usage::{Meter, ProgramHandle};
 
 /// Idle residents end when less than this part of the memory is free.
 const MEMORY_SPARE_PART: u64 = 10;
@@ -45,6 +46,7 @@ pub struct Supervisors {
     shared_memory: Option<SharedMemory>,
     /// `None` if tasks get no checkpoint directories.
     pub(crate) checkpoints: Option<Arc<CheckpointRoot>>,
+    pub(crate) meter: Meter,
 }
 
 impl Supervisors {
@@ -64,6 +66,7 @@ impl Supervisors {
             pod_memory: None,
             shared_memory: None,
             checkpoints: None,
+            meter: Meter::default(),
         }
     }
 
@@ -206,11 +209,15 @@ impl Supervisors {
         }
     }
 
+    /// The memory of the pod, or else of the machine.
+    pub(crate) fn memory_level(&self) -> MemoryLevel {
+        self.pod_memory.as_ref().map_or_else(MemoryLevel::of_machine, PodMemory::level)
+    }
+
     /// Ends idle residents until so many bytes are free, and at least the spare part of the memory.
     pub(crate) async fn free_memory(&self, bytes: u64) {
         let is_short = || {
-            let MemoryLevel { used, limit } =
-                self.pod_memory.as_ref().map_or_else(MemoryLevel::of_machine, PodMemory::level);
+            let MemoryLevel { used, limit } = self.memory_level();
             limit.saturating_sub(used) < bytes.max(limit / MEMORY_SPARE_PART)
         };
         loop {
@@ -273,6 +280,7 @@ pub(super) struct Supervisor {
     pub(super) checkpoint: Option<Arc<CheckpointDir>>,
     /// Held for as long as it has a program.
     shared_memory: Option<InUse>,
+    measured: ProgramHandle,
 }
 
 impl Supervisor {
@@ -298,6 +306,7 @@ impl Supervisor {
             group: None,
             checkpoint: None,
             shared_memory: None,
+            measured: ProgramHandle::default(),
         }
     }
 
@@ -306,11 +315,23 @@ impl Supervisor {
         self.process.as_ref()?.id()
     }
 
+    /// The same, also if an earlier agent started it.
+    fn any_pid(&self) -> Option<u32> {
+        self.pid().or_else(|| self.socket.peer_cred().ok()?.pid()?.try_into().ok())
+    }
+
+    /// Lets its CPU time count for the run of this attempt. Returns its process id, if it is measured.
+    pub(super) fn serve(&self, attempt: &Attempt) -> Option<u32> {
+        let account = &attempt.metered.as_ref()?.account;
+        let pid = self.any_pid()?;
+        attempt.supervisors.meter.serve(pid, &self.measured, !self.is_own(), account);
+        Some(pid)
+    }
+
     /// Opens its checkpoint directory, unless that was done before.
     pub(super) fn open_checkpoint(&mut self, supervisors: &Supervisors) -> io::Result<()> {
         if let (None, Some(root)) = (&self.checkpoint, &supervisors.checkpoints) {
-            let of_adopted = || self.socket.peer_cred().ok()?.pid()?.try_into().ok();
-            let pid = self.pid().or_else(of_adopted).ok_or(io::ErrorKind::NotConnected)?;
+            let pid = self.any_pid().ok_or(io::ErrorKind::NotConnected)?;
             self.checkpoint = Some(Arc::new(root.directory_of(pid)?));
         }
         Ok(())

@@ -16,6 +16,7 @@ use crate::data::Outputs;
 use crate::gpus::GpuAccess;
 use crate::note::Note;
 use crate::process::{Attempt, Interruption};
+use crate::usage::TaskAccount;
 use crate::{games, secrets, threads};
 
 /// A Job with this variable would like to reply with bytes.
@@ -105,6 +106,7 @@ impl Runners {
             files: None,
             workspaces: Vec::new(),
             training: item.training.clone(),
+            account: Some(Arc::new(TaskAccount::of(item))),
             seats: returns::seats(item),
             batch: pair_batch::seats(item),
             outputs,

@@ -97,6 +97,7 @@ pub(super) async fn conclude(
             if !is_pair && let Some(outputs) = &outputs {
                 warn_of_unmatched(outputs, attempt).await;
             }
+            attempt.supervisors.meter.note_success(work_id);
             let haste = if attempt.is_awaited { Haste::Awaited } else { Haste::OfSingleTask };
             let success = Success { work_id, holding: holding.clone(), result };
             context.reporter.clone().complete(vec![success], haste).await;

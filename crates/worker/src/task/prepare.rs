@@ -17,6 +17,7 @@ use crate::lease::Holding;
 use crate::note::Note;
 use crate::process::Attempt;
 use crate::secrets::TaskSecrets;
+use crate::usage::{Metered, Phase};
 
 /// Creates the attempt with its data and its secrets. If this node cannot run it, the cluster has been told.
 pub(crate) async fn prepare(
@@ -109,6 +110,7 @@ impl Prepared {
             log: runners.spool.log_path(work_id, number),
             note: runners.for_successor(&note),
             echo: runners.echo(work_id, &item, &self.attempt.env),
+            metered: note.account.clone().map(|account| Metered { work_id, account }),
             ..self.attempt.clone()
         };
         Self { item, attempt, note, secrets: self.secrets.clone(), pins: self.pins.clone() }
@@ -123,6 +125,7 @@ async fn with_secrets(
     holding: &Holding,
     context: TaskContext<'_>,
 ) -> Result<Prepared, ItemEnd> {
+    context.runners.supervisors.meter.enter(work_id, Phase::Setup);
     let (mut attempt, note) =
         match context.runners.attempt(work_id, holding.token(), &item, outputs, now) {
             Ok(both) => both,

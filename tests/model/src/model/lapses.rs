@@ -18,8 +18,12 @@ impl Model {
     /// The holder is silent.
     pub(super) fn lapse(&mut self, at: usize) {
         let row = &self.rows[at];
-        if self.task_of(row.id).is_some_and(|task| !task.on_disconnect.is_stop()) {
-            self.lapsed.entry(row.id).or_insert_with(|| row.standing.clone());
+        if self.task_of(row.id).is_some_and(|task| !task.on_disconnect.is_stop())
+            && !self.lapsed.contains_key(&row.id)
+            && let Standing::Held { deadline, .. } = row.standing
+        {
+            self.lapsed.insert(row.id, row.standing.clone());
+            self.note_lapse(row.id, deadline);
         }
         self.lose_lease(at);
     }
@@ -54,7 +58,7 @@ impl Model {
             token,
             deadline: self.now + 30_000,
             started,
-            room,
+            room: room.clone(),
         };
         let before = std::mem::replace(&mut self.rows[at].standing, held);
         let fits = self.nodes.get(&node).is_some_and(|(capacity, _)| self.fits(&node, capacity));
@@ -64,6 +68,7 @@ impl Model {
             row.claims_lost -= 1;
             row.past.node = Some(node);
             self.reinstated += 1;
+            self.count_lapse(id, &room);
         } else {
             row.standing = before;
         }

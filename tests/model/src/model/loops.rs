@@ -77,13 +77,22 @@ impl Model {
     }
 
     fn forget_loop(&mut self, id: &RunId) -> Answer {
-        let before = self.loops.len();
-        self.loops.retain(|it| !(it.is(id) && !it.owned && (it.is_paused || it.is_complete)));
-        if self.loops.len() < before { Answer::Done } else { INVALID }
+        let may_go = |row: &Loop| !row.owned && (row.is_paused || row.is_complete);
+        if self.drop_loop(id, may_go) { Answer::Done } else { INVALID }
+    }
+
+    /// Returns whether there was such a loop.
+    pub(super) fn drop_loop(&mut self, id: &RunId, is_meant: impl Fn(&Loop) -> bool) -> bool {
+        let was_there = self.loops.extract_if(.., |row| row.is(id) && is_meant(row)).count() > 0;
+        if was_there {
+            self.forget_spending(id);
+        }
+        was_there
     }
 
     pub(super) fn change_training(&mut self, id: &RunId, change: &TrainingChange) -> Answer {
         use TrainingChange as T;
+        let is_out_of_budget = self.is_out_of_budget(id);
         let row = match (
             change.clone(),
             self.loops.iter_mut().find(|row| row.is(id) && row.is_training()),
@@ -92,7 +101,7 @@ impl Model {
                 return self.start_loop(id, queue, Spec::Training(spec), owner.is_some());
             }
             (T::Discard, _) => {
-                self.loops.retain(|row| !(row.is(id) && row.is_training() && row.owned));
+                self.drop_loop(id, |row| row.is_training() && row.owned);
                 return Answer::Done;
             }
             (_, None) => return Answer::Refused("UnknownRun"),
@@ -105,6 +114,7 @@ impl Model {
             T::Replace { .. } | T::DropGames { .. } => return INVALID,
             T::Archived(_) => return Answer::Done,
             T::Pause => row.enter(TrainingState::Paused),
+            T::Resume { .. } if is_out_of_budget => return self.refuse_to_resume(),
             T::Resume { generations: Some(last) } if last < row.generations.max(1) => {
                 return INVALID;
             }
@@ -159,10 +169,12 @@ impl Model {
         let Some(at) = self.loops.iter().position(|row| row.is(id) && !row.is_training()) else {
             return Answer::Refused("UnknownRun");
         };
+        let is_out_of_budget = self.is_out_of_budget(id);
         let row = &mut self.loops[at];
         match change {
             O::Forget => return self.forget_loop(id),
             O::Pause => row.is_paused = true,
+            O::Resume if is_out_of_budget => return self.refuse_to_resume(),
             O::Resume => {
                 row.is_paused = false;
                 row.resumed = self.now;

@@ -80,6 +80,7 @@ impl Model {
 
     pub(super) fn drop_run(&mut self, id: &RunId) {
         self.runs.retain(|row| row.id != *id);
+        self.forget_spending(id);
         self.histories.retain(|it| it.key.0.as_ref() != Some(id));
         let own = self.rows.iter_mut().filter(|row| row.origin().is_some_and(|it| it.run == *id));
         own.for_each(|row| row.past.logs.clear());
@@ -185,6 +186,7 @@ impl Model {
 
     pub(super) fn change_run(&mut self, id: &RunId, change: RunChange) -> Answer {
         let now = self.now;
+        let is_out_of_budget = self.is_out_of_budget(id);
         let Some(run) = self.runs.iter_mut().find(|row| row.id == *id) else {
             return Answer::Refused("UnknownRun");
         };
@@ -195,6 +197,9 @@ impl Model {
         let after = (change.suspended.unwrap_or(before.0), change.priority.unwrap_or(before.1));
         if after.1 > 100 {
             return Answer::Refused("Invalid");
+        }
+        if is_out_of_budget && before.0 && !after.0 {
+            return self.refuse_to_resume();
         }
         if after == before {
             return Answer::Done;
@@ -229,7 +234,7 @@ impl Model {
     }
 
     pub(super) fn disown(&mut self, id: &RunId) -> Answer {
-        self.loops.retain(|it| !(it.is(id) && it.owned));
+        self.drop_loop(id, |row| row.owned);
         match self.runs.iter().position(|row| row.id == *id) {
             Some(at) => {
                 if self.runs[at].outcome.is_none() {

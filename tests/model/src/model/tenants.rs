@@ -58,6 +58,16 @@ pub(crate) struct Room {
     gpus: Vec<(u16, u64)>,
 }
 
+impl Room {
+    pub(super) const fn cpu(&self) -> u64 {
+        self.cpu
+    }
+
+    pub(super) fn gpu_milli(&self) -> u64 {
+        self.gpus.iter().map(|(_, milli)| milli).sum()
+    }
+}
+
 impl Model {
     pub(super) fn set_queue(&mut self, queue: &QueueName, settings: QueueSettings) -> Answer {
         if !(1..=1_000).contains(&settings.weight) || settings.max_priority > Some(100) {

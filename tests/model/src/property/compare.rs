@@ -1,4 +1,4 @@
-//! Compares the visible state of locks and events with the model.
+//! Compares the visible state of locks, events and usage with the model.
 
 use std::collections::BTreeSet;
 
@@ -7,6 +7,7 @@ use ringrift_core::event::{Event, Recorded};
 use ringrift_core::queue::lock::{Notified, RequestId};
 use ringrift_core::run::RunOutcome;
 use ringrift_core::time::Moment;
+use ringrift_core::usage::{NodeUsage, Usage};
 
 use super::Pairing;
 use crate::model::HeldLock;
@@ -35,6 +36,27 @@ impl Pairing {
         prop_assert_eq!(recorded, told.collect::<Vec<_>>());
         let last = self.model.events.len() as u64;
         prop_assert_eq!((page.first_kept, page.gap, page.next), (1, false, last));
+        Ok(())
+    }
+
+    pub(super) fn compare_usage(&self) -> Result<(), TestCaseError> {
+        let machine = &self.machine;
+        let expected = &self.model.usage;
+        let mut total = NodeUsage::default();
+        let mut of_accounts = Usage::default();
+        for (_, day) in machine.accounts_at(machine.now()).days() {
+            day.nodes.values().for_each(|usage| total.add(usage));
+            day.accounts.values().for_each(|usage| of_accounts.add(usage));
+        }
+        prop_assert_eq!(total.tasks, of_accounts);
+        prop_assert_eq!(total.tasks.reserved, expected.reserved);
+        prop_assert_eq!(total.tasks.measured.gpu_busy_us, expected.gpu_busy_us);
+        prop_assert_eq!(total.stay.0, self.model.stay());
+        for (id, spending) in &expected.runs {
+            prop_assert_eq!(machine.spent_by(id, machine.now()), spending.spent, "spent by {}", id);
+            prop_assert_eq!(machine.budget_of(id).unwrap_or_default(), spending.budget);
+            prop_assert_eq!(machine.is_exhausted_run(id), spending.is_exhausted);
+        }
         Ok(())
     }
 

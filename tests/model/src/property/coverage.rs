@@ -46,7 +46,7 @@ variants! { COMMANDS, command_name, Command:
     SubmitRun SubmitOwnedRun SubmitRunAfter AdvanceRun CancelRun ChangeRun ForgetRun ExtendRun
     RetryRun RetryLost RetryFrom StepJob CancelTask Decline FailDeclinedRun ReduceCpus CopyPair Keep
     PackResults PackGames ChangeData ChangeAccess ChangeRatings ChangeTraining ChangeOptimization
-    InitCluster By Notify RetryWith Provenance ReplaceRun ChangeNamespace;
+    InitCluster By Notify RetryWith Provenance ReplaceRun ChangeNamespace ChangeUsage;
     ExpireNode OpenSession CloseSession Tick ChangeMembers RaiseFormat DisownRun RecordIncident
     ChangeMode SetHealth LockLeave
 }
@@ -86,6 +86,9 @@ const RARE: &[&str] = &[
     "a namespace with runs that is set aside",
     "a hand-over of runs",
     "a purge of runs",
+    "a repeated report",
+    "a budget that tasks have used up",
+    "a resume without a budget",
     "pair_differs",
     "data_safe",
     "optimization_ended",
@@ -174,10 +177,11 @@ fn every_command_does_what_the_model_says() {
         2 => with(&[(Job, 7), (Retry, 3), (Run, 4), (Copies, 2), (Checkpoint, 1)], 600_000),
         2 => with(&[(Pairs, 9), (Holder, 3), (Checkpoint, 1), (Copies, 1)], 600_000),
         2 => with(&[(Provenance, 9), (Job, 5), (Retry, 4), (Run, 4), (Copies, 2), (Catalog, 1)], 600_000),
+        2 => with(&[(Usage, 14), (Job, 6), (Run, 3)], 600_000),
         1 => drawn(&[(Catalog, 4), (Copies, 1)], 600_000),
         1 => drawn(&[(Namespace, 1)], 600_000),
         1 => drawn(&[(Access, 4), (Notify, 3), (Ratings, 1)], 86_400_000),
-        1 => drawn(&[(Training, 3), (Optimization, 2), (Cluster, 2), (Run, 1)], 600_000),
+        1 => drawn(&[(Training, 3), (Optimization, 2), (Cluster, 2), (Run, 1), (Usage, 1)], 600_000),
     ];
     let played = runner(11, 1_600).run(&histories, |it| play_drawn(&it, false).map(count));
     if let Err(TestError::Fail(_, smallest)) = &played {

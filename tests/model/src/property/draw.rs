@@ -1,9 +1,10 @@
 //! Commands of formats 10 to 12, drawn to suit the state: blind ones would nearly all be refused.
 //!
-//! All commands of an entry are drawn before it is applied, so some are stale. Items need no resources.
+//! All commands of an entry are drawn before it is applied, so some are stale. Only the Jobs of [`Topic::Usage`] get resources.
 
 mod cluster;
 mod namespaces;
+mod usage;
 
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -70,6 +71,7 @@ impl Pairing {
             Topic::Notify => Command::Notify(dice.notify()),
             Topic::Ratings => dice.ratings(),
             Topic::Namespace => dice.namespace(),
+            Topic::Usage => dice.usage(),
             Topic::Training => dice.training(),
             Topic::Optimization => dice.optimization(),
         };

@@ -150,6 +150,7 @@ pub(super) enum Topic {
     Notify,
     Ratings,
     Namespace,
+    Usage,
     Training,
     Optimization,
 }

@@ -70,6 +70,26 @@ pub(crate) async fn a_job_is_suspended_scaled_and_deleted_after_its_time(
     Ok(())
 }
 
+pub(crate) async fn a_job_pauses_at_its_budget_and_goes_on_when_that_is_raised(
+    world: &World,
+) -> Checked<()> {
+    let gate = world.api.dir().join("gate-of-budget");
+    let wait = format!("until [ -e {} ]; do sleep 0.1; done", gate.display());
+    let template = json!({ "command": ["/bin/sh", "-c", wait] });
+    let spec = |cost: &str| json!({ "template": template, "resources": { "cpu": "1" }, "budget": { "cost": cost } });
+    apply(world, "Job", "thrifty", spec("0.5")).await?;
+    let paused = has_reason(world, "rrj/thrifty", "NeedsAttention").await?;
+    assert!(paused["status"].to_string().contains("of 0.5; raise spec.budget"), "{paused}");
+    apply(world, "Job", "thrifty", spec("100000")).await?;
+    let is_resumed = |job: &Value| job["status"]["reason"] != "NeedsAttention";
+    world.wait("rrj/thrifty", "is resumed", SOON, is_resumed).await?;
+    std::fs::write(gate, "")?;
+    let run = world.run(&world.complete("rrj/thrifty").await?).await?;
+    assert_eq!(run.budget.and_then(|budget| budget.limits.cost), Some(100_000.0));
+    world.api.kubectl(&["delete", "--namespace", USERS, "rrj/thrifty"]).await?;
+    Ok(())
+}
+
 pub(crate) async fn a_failure_passes_to_the_job_after_it_and_a_deadline_ends_a_job(
     world: &World,
 ) -> Checked<()> {

@@ -21,7 +21,7 @@ pub(crate) async fn a_pool_is_scaled_and_an_edit_of_its_deployment_is_undone(
         world,
         "RunnerPool",
         "kept",
-        json!({ "image": "selfplay", "runners": { "min": 0, "max": 0 } }),
+        json!({ "image": "selfplay", "price": "1.25", "runners": { "min": 0, "max": 0 } }),
     )
     .await?;
     has_reason(world, "rrp/kept", "PoolSuspended").await?;
@@ -38,6 +38,8 @@ pub(crate) async fn a_pool_is_scaled_and_an_edit_of_its_deployment_is_undone(
     );
     world.api.kubectl(&["scale", "--namespace", USERS, "rrp/kept", "--replicas=2"]).await?;
     world.wait(DEPLOYMENT, "has two replicas", SOON, |it| it["spec"]["replicas"] == 2).await?;
+    let deployment = world.object(DEPLOYMENT).await?;
+    assert!(deployment["spec"].to_string().contains("--price=1.25"), "{deployment}");
     has_reason(world, "rrp/kept", "RunnersStarting").await?;
     let columns = world.api.kubectl(&["get", "--namespace", USERS, "rrp"]).await?;
     let columns = columns.split_whitespace().collect::<Vec<_>>().join(" ");

@@ -105,6 +105,8 @@ impl World {
             "--swim-port=0".to_owned(),
             "--raft-port=0".to_owned(),
             "--slots=2".to_owned(),
+            "--gpus=0".to_owned(),
+            "--price=36000".to_owned(),
         ];
         let path = self.binary("ringrift-agent")?;
         let process = Program::start(agent.name, &path, &arguments, &[], self.api.dir())?;

@@ -155,3 +155,25 @@ async fn an_optimization_is_listed_and_shows_its_parameters() {
     assert!(page.contains("Knight") && page.matches(">250<").count() == 2, "{page}");
     agent.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_output_of_a_task_is_an_attachment_whatever_it_holds() {
+    let agent = start("--slots 1 --disk-limit 100 --token s3cret").await;
+    let argv = ["sh", "-c", "echo '<script>alert(1)</script>' > page.html"];
+    let job = json!({ "argv": argv, "output": ["page.html"] });
+    agent.post("/runs", &json!({ "run_id": "r", "spec": { "job": job } })).await.ok();
+    assert_eq!(agent.get("/runs/r?wait_seconds=60").await.ok()["phase"], "succeeded");
+    let cookie = cookie(&log_in(&agent, "s3cret").await);
+    let page = open(&agent, "/ui/work/r/0", &cookie).await.text;
+    let link = page.split("/ui/files/").nth(1).expect(&page).split('"').next().unwrap();
+    let path = format!("/ui/files/{link}");
+    let file = open(&agent, &path, &cookie).await;
+    assert!(file.text.contains("<script>alert(1)</script>"), "{file:?}");
+    assert_eq!(
+        ["content-type", "x-content-type-options"].map(|name| file.header(name)),
+        ["application/octet-stream", "nosniff"].map(Some)
+    );
+    assert!(file.header("content-disposition").unwrap().starts_with("attachment; "), "{file:?}");
+    assert_eq!(open(&agent, &path, "").await.status, 401);
+    agent.stop().await;
+}

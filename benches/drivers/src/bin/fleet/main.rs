@@ -118,6 +118,7 @@ impl Fleet {
             task_user: None,
             gpu_tasks: mpsc::channel(1).0,
             idle_since: watch::Sender::default(),
+            metering: Default::default(),
             gpu_access: watch::channel(None).1,
             pod: None,
             data: None,

@@ -54,7 +54,10 @@ impl Machine {
         match artifact {
             Artifact::Checkpoint { token, checkpoint } => {
                 self.held_under(id, token)?;
-                checkpoint.map_or(Ok(Reply::Done), |it| self.keep_checkpoint(id, token, it))
+                let Some(checkpoint) = checkpoint else { return Ok(Reply::Done) };
+                let reply = self.keep_checkpoint(id, token, checkpoint)?;
+                self.note_checkpoint(id, token);
+                Ok(reply)
             }
             Artifact::Log(copy) => self.keep_log(id, copy),
         }

@@ -17,6 +17,7 @@ use crate::limits;
 use crate::machine::checks::check_span;
 use crate::machine::items::admission::check_words;
 use crate::machine::state::line::{Choice, Merge};
+use crate::machine::usage::AttemptEnd;
 use crate::machine::{Grants, Machine, invalid};
 use crate::queue::capability;
 use crate::queue::item::{Item, Lease, State, Status};
@@ -88,6 +89,7 @@ impl Machine {
             let lease = Lease { node, token, deadline, started: None, share };
             item.state = State::Claimed(Box::new(lease));
         });
+        self.open_holding(id);
     }
 
     /// Whether a claim would get an item or reserve its node now. A waiting claimer checks this first, to avoid a log entry
@@ -137,6 +139,9 @@ impl Machine {
     ) -> Result<Reply, Refusal> {
         let lease = self.heard_from(id, token)?;
         check_span("delay", delay, Span::default(), limits::DELAY_MAX)?;
+        if lease.started.is_some() {
+            self.note_attempt_end(id, &lease, AttemptEnd::Evicted);
+        }
         if delay == Span::default() {
             self.put_back(id, None);
         } else {

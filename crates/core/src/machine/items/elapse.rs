@@ -15,6 +15,7 @@ use crate::id::WorkId;
 use crate::limits;
 use crate::machine::state::digest;
 use crate::machine::state::facts::Facts;
+use crate::machine::usage::AttemptEnd;
 use crate::machine::{Grants, Machine};
 use crate::queue::item::{Cause, Item, Lease, State};
 use crate::time::{Moment, Span};
@@ -105,6 +106,7 @@ impl Machine {
     /// Ends a claim whose holder did not keep it.
     pub(in crate::machine) fn end_lease(&mut self, id: WorkId, lease: &Lease) {
         self.facts.totals.expired += 1;
+        self.note_attempt_end(id, lease, AttemptEnd::Lost);
         let Some(item) = self.facts.items.get(&id) else {
             return;
         };
@@ -198,6 +200,7 @@ impl Machine {
         self.index.remove(item);
         let had_ended = item.state.ended().is_some();
         let had_started = item.state.lease().is_some_and(|lease| lease.started.is_some());
+        let deadline = item.state.lease().map_or(Moment::NEVER, |lease| lease.deadline);
         change(item);
         if let State::Ready { .. } = item.state
             && !changed_runs.is_empty()
@@ -219,6 +222,7 @@ impl Machine {
         if let Some(group) = crate::machine::state::index::group_of(&item.request) {
             self.index.reseat(&self.facts, &group);
         }
+        self.close_holdings(id, deadline);
     }
 }
 

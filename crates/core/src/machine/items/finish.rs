@@ -18,6 +18,7 @@ use crate::machine::items::admission::Source;
 use crate::machine::runs::tasks::{CANCELLED, begun};
 use crate::machine::state::digest;
 use crate::machine::state::facts::ForgottenKey;
+use crate::machine::usage::AttemptEnd;
 use crate::machine::{Machine, clip, invalid};
 use crate::queue::item::{Cause, Completion, NewItem, State};
 use crate::time::Moment;
@@ -84,7 +85,8 @@ impl Machine {
         error: &str,
         retry: bool,
     ) -> Result<Reply, Refusal> {
-        self.heard_from(id, token)?;
+        let lease = self.heard_from(id, token)?;
+        self.note_attempt_end(id, &lease, AttemptEnd::Failed);
         let error = if error.is_empty() { "no reason was given" } else { error };
         let exhausted = self.is_exhausted(id);
         if exhausted || !retry {

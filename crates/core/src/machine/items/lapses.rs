@@ -61,6 +61,9 @@ impl Machine {
                 item.last_node = Some(lease.node.clone());
                 item.state = State::Claimed(Box::new(lease));
             });
+            self.resume_holding(id, token);
+        } else {
+            self.close_holdings(id, now);
         }
     }
 

@@ -108,6 +108,7 @@ impl Machine {
             return;
         };
         self.index.remove_stop(id, &stop);
+        self.close_holdings(id, stop.until);
         if let Some(group) = &stop.group {
             self.index.reseat(&self.facts, group);
         }

@@ -177,6 +177,7 @@ impl Machine {
     fn move_data(&mut self, from: &QueueName, to: &QueueName) {
         Arc::make_mut(&mut self.facts.catalog).move_scope(from, Some(to));
         self.facts.provenance.move_scope(from, Some(to));
+        self.facts.accounts.move_scope(from, to);
         for name in self.ratings_in(from) {
             let new_name = name.as_str().rsplit(':').next().zip(pool::namespace_in(to));
             let new_name =

@@ -19,6 +19,21 @@ use crate::run::change::{ChangedRun, RunChange};
 use crate::run::{Run, RunSpec};
 
 impl Machine {
+    /// A caller must not resume one run of a loop that has used up its budget.
+    pub(in crate::machine) fn change_run_for_caller(
+        &mut self,
+        id: &RunId,
+        version: Option<u64>,
+        change: RunChange,
+    ) -> Result<Reply, Refusal> {
+        if change.suspended == Some(false)
+            && let Some(parent) = self.parent_of(id)
+        {
+            self.check_budget(parent)?;
+        }
+        self.change_run(id, version, change)
+    }
+
     /// Changes an active run. With a `version` only if the run still has that version.
     pub(in crate::machine) fn change_run(
         &mut self,
@@ -52,6 +67,9 @@ impl Machine {
             other => other,
         })?;
         let suspended = change.suspended.unwrap_or(before.suspended);
+        if before.suspended && !suspended {
+            self.check_budget(id)?;
+        }
         if spec == run.spec && suspended == before.suspended {
             return Ok(Reply::Done);
         }
@@ -209,6 +227,12 @@ impl Machine {
         self.facts.changed_runs.get(run).is_some_and(|changed| changed.suspended)
     }
 
+    /// The reason of a suspended run. If a budget has paused its loop, that is the one to resume.
+    pub(in crate::machine) fn suspension_of(&self, run: &RunId) -> Reason {
+        let exhausted = self.parent_of(run).filter(|parent| self.is_exhausted_run(parent));
+        Reason::Suspended { run: exhausted.unwrap_or(run).clone() }
+    }
+
     /// The reason for which a run gets no new items, whatever the nodes do.
     #[must_use]
     pub fn run_waits(&self, run: &RunId) -> Option<Reason> {
@@ -216,7 +240,7 @@ impl Machine {
             return None;
         }
         if self.is_suspended(run) {
-            return Some(Reason::Suspended { run: run.clone() });
+            return Some(self.suspension_of(run));
         }
         let awaited = self.facts.awaited_runs.get(run)?;
         let first = awaited.first()?.clone();

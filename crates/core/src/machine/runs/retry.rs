@@ -83,6 +83,7 @@ impl Machine {
                 // Its old attempt could otherwise return, and go on from a rejected checkpoint.
                 if let Some(waiting) = task.work_id {
                     self.facts.lapsed.remove(&waiting);
+                    self.close_holdings(waiting, self.facts.now);
                 }
                 Reply::RunRetried { tasks: 1 }
             }

@@ -20,6 +20,7 @@ use crate::machine::events::Events;
 use crate::machine::members::Members;
 use crate::machine::state::history::History;
 use crate::machine::state::provenance::ProvenanceState;
+use crate::machine::usage::Accounts;
 use crate::mode::ModeState;
 use crate::namespace::Namespaces;
 use crate::notify::Deliveries;
@@ -153,6 +154,9 @@ pub(in crate::machine) struct Facts {
     /// The UIDs of namespaces, and the runs of deleted ones. Format 12 added them.
     #[serde(skip)]
     pub(in crate::machine) namespaces: Arc<Namespaces>,
+    /// The use of GPUs and CPUs, and its cost. Format 12 added them.
+    #[serde(skip)]
+    pub(in crate::machine) accounts: Accounts,
     /// Runs that are no longer kept, or that were disowned before they were submitted, in the order in
     /// which this happened.
     pub(in crate::machine) past_runs: CowMap<u64, RunId>,

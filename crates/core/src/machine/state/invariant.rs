@@ -53,6 +53,9 @@ impl Machine {
         self.check_arrays(&mut findings);
         self.check_locks(&mut findings);
         self.check_events(&mut findings);
+        for claim in self.miscounted_claims() {
+            findings.expect(false, "each claim is counted once", || claim);
+        }
         findings.0
     }
 

@@ -18,6 +18,7 @@ mod removals;
 mod states;
 mod streams;
 mod updates;
+mod usage;
 mod window;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -274,6 +274,10 @@ fn data(machine: &Machine, event: &Event) -> Value {
         }
         Event::RatingsFull { run, problem } => json!({ "run_id": run, "message": problem }),
         Event::CheckpointLost { work_id, fallback } => fell_back(machine, *work_id, *fallback),
+        Event::BudgetReached { run, budget, spent } => {
+            let used = super::usage::budget_status(*budget, *spent, true);
+            json!({ "run_id": run, "message": format!("it has used up its budget: {used}") })
+        }
         Event::DataAlarm(alarm) => of_alarm(*alarm),
         Event::Note(note) => of_note(note),
         Event::ReceiverFailed { receiver, events: [first, last], error } => {

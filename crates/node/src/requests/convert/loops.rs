@@ -119,6 +119,7 @@ pub fn status<'a>(
         let ends = runs.iter().filter_map(|run| run.ended);
         return Some(RunStatus {
             ended_at: Some(unix_seconds(ends.max().unwrap_or(now))),
+            budget: super::usage::budget_of(machine, id, now),
             ..status
         });
     }
@@ -145,7 +146,7 @@ pub fn status<'a>(
         status.reason = Some(RunFailure::NeedsAttention);
         status.message = trouble;
     }
-    Some(status)
+    Some(super::usage::with_budget(machine, id, status))
 }
 
 fn of_training(machine: &Machine, it: &Training, why: Option<&String>) -> RunStatus {
@@ -236,7 +237,7 @@ fn bare(
         run_id: id.to_string(),
         queue: queue.to_string(),
         pool: None,
-        submitted_by: None,
+        submitted_by: machine.author_of_run(id).map(ToString::to_string),
         resources: Default::default(),
         kind,
         command: None,
@@ -252,6 +253,7 @@ fn bare(
         output: workspace.output.clone(),
         phase: Phase::Active,
         suspended: false,
+        budget: None,
         parallelism: 0,
         priority: 0,
         version: 0,

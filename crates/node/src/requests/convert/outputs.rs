@@ -36,6 +36,20 @@ pub fn failed_page(machine: &Machine, id: &RunId, bounds: PageBounds) -> Option<
     Some(OutputPage { outputs, next_offset: rest.next().map(|(number, _)| number) })
 }
 
+/// The outputs of one task of a Job, and the files of its failed attempts.
+#[must_use]
+pub fn of_task(machine: &Machine, id: &RunId, index: u32) -> Vec<StoredOutput> {
+    let bounds = |from, tasks| PageBounds { from, tasks, bytes: usize::MAX };
+    let pages =
+        [of_job(machine, id, bounds(index, 1)), failed_page(machine, id, bounds(0, usize::MAX))];
+    let index = index.to_string();
+    let is_own = |output: &StoredOutput| {
+        let path = output.path.strip_prefix("failed/").unwrap_or(&output.path);
+        path.split(['.', '/']).next() == Some(&index)
+    };
+    pages.into_iter().flatten().flat_map(|page| page.outputs).filter(is_own).collect()
+}
+
 fn of_job(machine: &Machine, id: &RunId, bounds: PageBounds) -> Option<OutputPage> {
     let page = machine.tasks(id, bounds, |state| state == TaskState::Done)?;
     let spec = &machine.run(id)?.spec;

@@ -112,7 +112,7 @@ pub fn status(machine: &Machine, run: &Run, waits: &[Reason]) -> wire::RunStatus
     } = report::explained(run, items, waits.first());
     let openings = run.spec.play().map(|play| used_openings(play, &matchups));
     let Workspace { cwd, upload, setup, output } = run.spec.program().workspace.clone();
-    wire::RunStatus {
+    let status = wire::RunStatus {
         run_id: run.id.to_string(),
         queue: run.queue.to_string(),
         pool: run.spec.pool().map(str::to_owned),
@@ -132,6 +132,7 @@ pub fn status(machine: &Machine, run: &Run, waits: &[Reason]) -> wire::RunStatus
         output,
         phase: words::phase(phase),
         suspended: machine.is_suspended(&run.id),
+        budget: None,
         parallelism: run.spec.parallelism(),
         priority: run.spec.priority(),
         version: run.version,
@@ -159,7 +160,8 @@ pub fn status(machine: &Machine, run: &Run, waits: &[Reason]) -> wire::RunStatus
         failures: run.failures.iter().map(failure).collect(),
         compared: machine.copies_of(&run.id).and_then(compared),
         results: BTreeMap::new(),
-    }
+    };
+    super::usage::with_budget(machine, &run.id, status)
 }
 
 fn used_openings(play: &core::Play, matchups: &[MatchupReport]) -> wire::OpeningsStatus {

@@ -6,6 +6,7 @@ use std::time::{Duration, SystemTime};
 
 use ringrift_core::limits;
 use ringrift_core::time::Moment;
+use ringrift_spec::budget;
 use ringrift_system::disk;
 use ringrift_worker::gpus::device_name;
 
@@ -33,7 +34,7 @@ pub struct Given {
 }
 
 pub(super) fn given(resources: &ResourceArgs) -> Result<Given, ConfigError> {
-    let ResourceArgs { cpus, memory_mib, gpus, gpu_devices: _, until } = resources;
+    let ResourceArgs { cpus, memory_mib, gpus, gpu_devices: _, until, price: _ } = resources;
     let cpu_milli = unless_auto(cpus).map(|text| {
         milli(text).filter(|milli| *milli <= CPUS_MAX * 1_000).ok_or_else(|| {
             let problem = format!(
@@ -50,6 +51,15 @@ pub(super) fn given(resources: &ResourceArgs) -> Result<Given, ConfigError> {
         gpu_devices: gpu_devices.transpose()?,
         until: until.as_deref().filter(|text| !text.is_empty()).map(moment).transpose()?,
     })
+}
+
+/// An empty text, as from a variable that a script has not set, is no price.
+pub(super) fn price(resources: &ResourceArgs) -> Result<Option<f64>, ConfigError> {
+    let text = resources.price.as_deref().filter(|text| !text.is_empty());
+    let read = |text| {
+        budget::price(text).map_err(|hint| setting("--price", format!("is {text:?}; {hint}")))
+    };
+    text.map(read).transpose()
 }
 
 pub(super) fn slots(slots: Option<u32>, given: Given) -> Result<u32, ConfigError> {

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::process::tree::family;
+use crate::process_tree::family;
 
 /// The directory, the limit and the count of kills in a container's cgroup, for versions 2 and 1.
 const LAYOUTS: [[&str; 3]; 2] = [
@@ -82,7 +82,7 @@ impl MemoryGauge {
 }
 
 /// Bytes of a process and its descendants. Shared pages count for each.
-pub(super) fn resident(top: u32) -> u64 {
+pub(crate) fn resident(top: u32) -> u64 {
     of_tree(top, "status", &["RssAnon:", "RssShmem:"])
 }
 

@@ -9,7 +9,7 @@ use rustix::process::Pid;
 const PROCESSES_MAX: usize = 4_096;
 
 /// A process and its descendants, up to the limit. Some kernels list no descendants.
-pub(super) fn family(top: u32) -> Vec<PathBuf> {
+pub(crate) fn family(top: u32) -> Vec<PathBuf> {
     let mut waiting = vec![top.to_string()];
     let mut found = Vec::new();
     while found.len() < PROCESSES_MAX
@@ -26,7 +26,7 @@ pub(super) fn family(top: u32) -> Vec<PathBuf> {
 }
 
 /// The process groups in the session of a supervisor. The kernel does not give its number to others while it has a process.
-pub(super) fn groups_in_session(supervisor: u32) -> Vec<Pid> {
+pub(crate) fn groups_in_session(supervisor: u32) -> Vec<Pid> {
     let group_of = |process: PathBuf| {
         let stat = Stat::of(&process).filter(|it| it.session == supervisor)?;
         Pid::from_raw(stat.group)
@@ -50,22 +50,28 @@ fn candidates(supervisor: u32) -> Vec<PathBuf> {
 }
 
 /// A group or session that began outside this PID namespace is 0, which rustix's `getsid` cannot return.
-struct Stat {
+pub(crate) struct Stat {
     is_alive: bool,
     group: i32,
     session: u32,
+    /// Its own CPU time, and that of the children which it has collected.
+    pub(crate) ticks: u64,
+    pub(crate) ticks_of_children: u64,
 }
 
 impl Stat {
-    fn of(process: &Path) -> Option<Self> {
+    pub(crate) fn of(process: &Path) -> Option<Self> {
         let stat = fs::read(process.join("stat")).ok()?;
         // The name of a program may hold any bytes. After it come its state, its parent, its group and its session.
         let stat = String::from_utf8_lossy(&stat);
-        let mut fields = stat.rsplit_once(')')?.1.split_ascii_whitespace();
+        let fields = Vec::from_iter(stat.rsplit_once(')')?.1.split_ascii_whitespace());
+        let ticks = |at: usize| fields.get(at)?.parse::<u64>().ok();
         Some(Self {
-            is_alive: !matches!(fields.next()?, "Z" | "X"),
-            group: fields.nth(1)?.parse().ok()?,
-            session: fields.next()?.parse().ok()?,
+            is_alive: !matches!(*fields.first()?, "Z" | "X"),
+            group: fields.get(2)?.parse().ok()?,
+            session: fields.get(3)?.parse().ok()?,
+            ticks: ticks(11)? + ticks(12)?,
+            ticks_of_children: ticks(13)? + ticks(14)?,
         })
     }
 }
