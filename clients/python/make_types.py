@@ -37,6 +37,8 @@ USED = (
     "Submitted",
     "TaskPage",
     "TriggerReply",
+    "UsageOfRun",
+    "UsageTable",
 )
 
 HEAD = '''"""Types of requests and replies. make_types.py writes this file; do not edit it."""
@@ -160,12 +162,24 @@ def words(name: str, values: List[str]) -> str:
     return "\n".join([f"{name} = Literal[", *(f"    {json.dumps(word)}," for word in values), "]"])
 
 
-def definition(name: str, schema: Schema) -> str:
+def flattened(parts: List[Schema], known: Dict[str, Schema]) -> Schema:
+    """One object with the fields of several."""
+    objects = [known[part["$ref"][len(REFERENCE) :]] if "$ref" in part else part for part in parts]
+    return {
+        "properties": {field: kind for part in objects for field, kind in part["properties"].items()},
+        "required": [field for part in objects for field in part.get("required", [])],
+    }
+
+
+def definition(name: str, known: Dict[str, Schema]) -> str:
     """The Python code of one schema."""
+    schema = known[name]
     if "enum" in schema:
         return words(name, schema["enum"])
     if "oneOf" in schema:
         return choice(name, schema["oneOf"])
+    if "allOf" in schema:
+        return record(name, flattened(schema["allOf"], known))
     return record(name, schema)
 
 
@@ -200,7 +214,7 @@ def generate(recording: str) -> Dict[Path, str]:
     """The content of each file."""
     known = schemas(recording)
     return {
-        TYPES: "\n\n".join([HEAD, *(definition(name, known[name]) + "\n" for name in in_order(known))]),
+        TYPES: "\n\n".join([HEAD, *(definition(name, known) + "\n" for name in in_order(known))]),
         VIEWS: "\n\n".join([VIEWS_HEAD, *(view(name, known[name]) + "\n" for name in VIEWED)]),
     }
 

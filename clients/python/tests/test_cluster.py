@@ -56,6 +56,17 @@ class Cluster(unittest.TestCase):
         expected = [f"2 {number}" if number % 50 == 7 else "1 nothing" for number in range(200)]
         self.assertEqual(list(self.client.map(ringrift.task(resume, attempts=2, cwd=self.folder), range(200))), expected)
 
+    def test_usage_has_a_row_for_a_run_and_one_limit_can_be_changed(self) -> None:
+        run = self.client.submit(["sleep", "0.2"], cwd=self.folder, cpu=0.5, max_cost=3)
+        run.wait(timeout=SECONDS_MAX)
+        (row,) = self.client.usage(["run", "queue"], run=run.run_id)
+        self.assertEqual((row["run"], row["queue"], row["gpu_hours"]), (run.run_id, "default", 0))
+        self.assertNotIn("day", row)
+        self.assertGreaterEqual(row["cpu_hours"] * 3_600, 0.09)
+        self.assertEqual(run.usage()["budget"]["limits"], {"cost": 3})
+        self.assertEqual(run.set_budget(gpu_hours=2)["budget"]["limits"], {"gpu_hours": 2, "cost": 3})
+        self.assertEqual(run.set_budget(cost=math.inf)["budget"]["limits"], {"gpu_hours": 2})
+
     def test_the_standard_output_comes_byte_for_byte(self) -> None:
         run = self.client.submit(["sh", "-c", r"echo warning >&2; printf 'caf\351'"], cwd=self.folder)
         run.wait(timeout=SECONDS_MAX)
@@ -157,7 +168,8 @@ class Cluster(unittest.TestCase):
         self.assertIn(status.get("verdict"), ("promote", "inconclusive"), status["message"])
         self.assertEqual((status.verdict, status.standings), (status["verdict"], []))
         self.assertEqual(status.matchups[0].elo, status["matchups"][0].get("elo"))
-        with mock.patch.dict(sys.modules, pandas=mock.Mock(DataFrame=list)), mock.patch("ringrift.run.PAGE", 1):
+        pandas = mock.Mock(DataFrame=lambda data, columns=None: data)
+        with mock.patch.dict(sys.modules, pandas=pandas), mock.patch("ringrift.run.PAGE", 1):
             pairs = status.pairs().to_pandas()
         self.assertEqual(len(pairs), status.matchups[0].pairs_done)
         self.assertGreater(sum(pair["score_1"] + pair["score_2"] for pair in pairs), len(pairs))

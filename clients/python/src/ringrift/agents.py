@@ -349,6 +349,10 @@ class Agents:
         """The command would take an https:// address for a gateway."""
         return url.removeprefix("https://") if self._secrets and url not in self._network.gateways else url
 
+    def put(self, path: str, body: object) -> Any:
+        """Replaces a setting, which is harmless to repeat."""
+        return self._ask(Request("PUT", path, encode(body))).read()
+
     def patch(self, path: str, body: object) -> Any:
         """Changes something once. A repeat could undo a later change of somebody else."""
         return self._once(Request("PATCH", path, encode(body)))

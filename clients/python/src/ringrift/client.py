@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import datetime
 import itertools
 import math
 import os
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Callable, Dict, Iterable, List, Mapping, Optional, Sequence, Tuple
 from typing import Hashable, Literal, Sized, TypedDict, TypeVar, Union, cast, overload
+from urllib.parse import urlencode
 
 from . import attachment, blobs, connection, network, patience, staleness
 from .capture import Code
@@ -20,14 +22,14 @@ from .loop.definition import Training
 from .loop.request import merged
 from .pauses import Pausing, finish
 from .problem import RingRiftError, invalid
-from .run import Run
+from .run import Results, Run
 from .shipping import Shipment
 from .snapshots import Snapshots
 from .spec import Command, Grid, argv_of, folder_of, fresh_id, present, resources_of, rows_of, scaled
 from .spec import failures_of, patterns_of, queue_of, with_activated
 from .tables import table_fields
 from .training_run import TrainingRun
-from .wire import Contestant, Hypotheses, Peer, RunSpec, Status, Submit, Submitted
+from .wire import Budget, Contestant, Hypotheses, Peer, RunSpec, Status, Submit, Submitted, UsageTable
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack
@@ -66,6 +68,8 @@ class JobOptions(TypedDict, total=False):
     disk_free_mib: int
     stay_seconds: int
     labels: Optional[Mapping[str, str]]
+    max_gpu_hours: Optional[float]
+    max_cost: Optional[float]
 
 
 class Client:
@@ -122,6 +126,27 @@ class Client:
         peers = self.status()["peers"]
         return {name: peer for name, peer in peers.items() if peer["state"] == "alive"}
 
+    def usage(
+        self,
+        by: Union[str, Sequence[str]] = "run",
+        *,
+        since: Union[str, datetime.date, None] = None,
+        until: Union[str, datetime.date, None] = None,
+        queue: Optional[str] = None,
+        run: Optional[str] = None,
+    ) -> Results:
+        """GPU hours, CPU hours and their cost, with a row for each group. `to_pandas` makes a DataFrame of it.
+
+        `by` has keys of `day`, `queue`, `namespace`, `submitter`, `run` and `node`. `since` and `until` are days in
+        UTC, such as `"2027-01-31"`. A row with `idle` is the time of priced nodes that no task has reserved.
+        """
+        keys = by if isinstance(by, str) else ",".join(by)
+        query = present(by=keys, since=since, until=until, queue=queue, run=run)
+        table: UsageTable = self._agents.get(f"/usage?{urlencode(query)}")
+        columns = [*table["by"], "idle", *table["tasks"]]
+        rows = [{name: row.get(name) for name in columns} for row in table["rows"]]
+        return Results(lambda: iter(rows), columns)
+
     def run(self, run_id: str) -> Run:
         """A run that was submitted before, by this program or another one."""
         return Run(self._agents, run_id)
@@ -156,6 +181,8 @@ class Client:
         on_disconnect: Optional[Literal["stop", "continue"]] = None,
         grace: Optional[float] = None,
         persistent: bool = False,
+        max_gpu_hours: Optional[float] = None,
+        max_cost: Optional[float] = None,
     ) -> Run:
         """Submits a Job: `count` tasks that run `command`, or one task for each entry of `each`.
 
@@ -187,6 +214,7 @@ class Client:
         - `on_disconnect`: with `continue`, a task keeps running while its node cannot reach a leader.
         - `grace`: seconds between SIGTERM and SIGKILL when a task is stopped.
         - `persistent`: the program stays, and takes one task after the other as lines of JSON.
+        - `max_gpu_hours`, `max_cost`: the run pauses at these limits, until `Run.set_budget` raises them.
         """
         rows = None if each is None else rows_of(each)
         if rows == []:
@@ -216,7 +244,8 @@ class Client:
             labels=labels,
             persistent=persistent or None,
         )
-        return self._submit(run_id or fresh_id("job"), queue, cast(RunSpec, {"job": job}))
+        budget = cast(Budget, present(gpu_hours=max_gpu_hours, cost=max_cost))
+        return self._submit(run_id or fresh_id("job"), queue, cast(RunSpec, {"job": job}), budget)
 
     @overload
     def map(
@@ -467,6 +496,8 @@ class Client:
         positions_before: Optional[int] = None,
         upload: Union[str, os.PathLike[str], None] = None,
         queue: Optional[str] = None,
+        max_gpu_hours: Optional[float] = None,
+        max_cost: Optional[float] = None,
     ) -> TrainingRun:
         """Uploads the directory of a `Training` or of its file, and starts it. A repeat only returns that Training.
 
@@ -477,6 +508,7 @@ class Client:
         - `positions_before`: the positions that were played elsewhere, without those of `games`.
         - `upload`: the project's directory, if the file lies in a subdirectory of it.
         - `queue`: by default that of the `Training`, else that of `RINGRIFT_QUEUE`.
+        - `max_gpu_hours`, `max_cost`: it pauses at these limits, until `TrainingRun.set_budget` raises them.
         """
         if isinstance(games, (int, str, os.PathLike)):
             raise invalid("games", 'must be a list of shards; the size of a generation is settings={"games": N}')
@@ -484,6 +516,8 @@ class Client:
         training = self.training(training_id or request["training_id"])
         if queue is not None or request.get("queue", "default") == "default":
             request["queue"] = queue_of(queue)
+        if budget := present(gpu_hours=max_gpu_hours, cost=max_cost):
+            request["budget"] = {**request.get("budget", {}), **budget}
         declared = request["spec"]
         if positions_before is not None:
             declared["initial"] = {**declared.get("initial", {}), "positions_before": positions_before}
@@ -508,8 +542,10 @@ class Client:
         digest = None if upload is None else blobs.snapshot(self._agents, upload, setup)
         return present(cwd=directory, upload=digest, setup=setup, output=patterns_of(output))
 
-    def _submit(self, run_id: str, queue: Optional[str], spec: RunSpec) -> Run:
+    def _submit(self, run_id: str, queue: Optional[str], spec: RunSpec, budget: Optional[Budget] = None) -> Run:
         body: Submit = {"run_id": run_id, "queue": queue_of(queue), "spec": spec}
+        if budget:
+            body["budget"] = budget
         has_table = "each_blobs" in cast(Dict[str, Any], spec).get("job", ())
         submitted: Submitted = self._agents.post("/runs", body, is_slow=has_table)
         run = self.run(submitted["run_id"])

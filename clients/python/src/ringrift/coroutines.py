@@ -119,6 +119,8 @@ class AsyncRun(Threaded[Run]):
     wait = pausing(Run.waiting)
     retry = in_thread(Run.retry)
     update = in_thread(Run.update)
+    usage = in_thread(Run.usage)
+    set_budget = in_thread(Run.set_budget)
     cancel = in_thread(Run.cancel)
     forget = in_thread(Run.forget)
     logs = in_thread(Run.logs)
@@ -157,6 +159,8 @@ class AsyncTrainingRun(Threaded[TrainingRun]):
     curves = in_thread(TrainingRun.curves)
     pause = in_thread(TrainingRun.pause)
     resume = in_thread(TrainingRun.resume)
+    usage = in_thread(TrainingRun.usage)
+    set_budget = in_thread(TrainingRun.set_budget)
     wait = pausing(TrainingRun._waiting)
 
     def metrics(self) -> AsyncResults:
@@ -182,6 +186,7 @@ class AsyncClient(Threaded[Client]):
 
     status = in_thread(Client.status)
     alive_peers = in_thread(Client.alive_peers)
+    usage = in_thread(Client.usage)
     put = in_thread(Client.put)
     get = in_thread(Client.get)
     download = in_thread(Client.download)

@@ -7,6 +7,7 @@ import contextlib
 import html
 import importlib
 import itertools
+import math
 import json
 import os
 import time
@@ -23,7 +24,7 @@ from .spec import present
 from .values import PICKLED
 from .views import RunStatusView
 from .wire import LedgerPair, Provenance, ResultPage, Retried, RetryTasks, RunStatus
-from .wire import Task, TaskPage, TaskResult, TaskStatus
+from .wire import Task, TaskPage, TaskResult, TaskStatus, UsageOfRun
 
 PAGE = 1_000
 """Tasks or results of one request."""
@@ -267,6 +268,22 @@ class Run:
         status: RunStatus = self._agents.patch(self._path, change)
         return status
 
+    def usage(self) -> UsageOfRun:
+        """The GPU hours, the CPU hours and the cost of its tasks so far, and its budget."""
+        usage: UsageOfRun = self._agents.get(f"{self._path}/usage")
+        return usage
+
+    def set_budget(self, *, gpu_hours: Optional[float] = None, cost: Optional[float] = None) -> RunStatus:
+        """Changes the limits that are given; `math.inf` removes one. A run that is paused at its budget goes on."""
+        before = self.status()
+        budget = before.get("budget")
+        limits = {**(budget["limits"] if budget else {}), **present(gpu_hours=gpu_hours, cost=cost)}
+        finite = {name: limit for name, limit in limits.items() if limit != math.inf}
+        after: RunStatus = self._agents.put(f"{self._path}/budget", finite)
+        if is_exhausted(before) and not is_exhausted(after) and after["phase"] == "active":
+            return self.update(suspended=False)
+        return after
+
     def cancel(self) -> RunStatus:
         """Ends the run. Tasks that are done keep their results."""
         status: RunStatus = self._agents.post(f"{self._path}/cancel", {})
@@ -358,8 +375,9 @@ class Outcome(RunStatusView):
 class Results:
     """The results of a run: a dict for each task or pair. Each iteration asks the agents again."""
 
-    def __init__(self, rows: Callable[[], Iterator[Dict[str, Any]]]) -> None:
+    def __init__(self, rows: Callable[[], Iterator[Dict[str, Any]]], columns: Optional[Sequence[str]] = None) -> None:
         self._rows = rows
+        self._columns = columns
 
     def __iter__(self) -> Iterator[Dict[str, Any]]:
         return self._rows()
@@ -372,7 +390,7 @@ class Results:
 
     def to_pandas(self) -> Any:
         """A `pandas.DataFrame` with a row for each result."""
-        return importlib.import_module("pandas").DataFrame(list(self))
+        return importlib.import_module("pandas").DataFrame(list(self), columns=self._columns)
 
 
 def is_passing(agents: Agents, error: Exception, heard: float) -> bool:
@@ -386,6 +404,11 @@ def is_passing(agents: Agents, error: Exception, heard: float) -> bool:
     if lasted > WARN_AFTER_SECONDS:
         warn_once(f"{error}; still trying")
     return True
+
+
+def is_exhausted(status: RunStatus) -> bool:
+    budget = status.get("budget")
+    return budget is not None and budget["exhausted"]
 
 
 def is_outage(error: BaseException) -> bool:

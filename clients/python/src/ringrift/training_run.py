@@ -22,6 +22,7 @@ from .problem import RingRiftError, invalid
 from .progress import LOG
 from .run import POLL_GROWTH, POLL_SECONDS_MAX, POLL_SECONDS_MIN, Results, Run, is_passing
 from .spec import present
+from .wire import UsageOfRun
 
 STALLED_SECONDS = 10.0
 """After this time without a running task, waiting logs the reason."""
@@ -197,6 +198,14 @@ class TrainingRun:
     def resume(self, generations: int | None = None) -> None:
         """Continues, and retries failed runs. `generations` sets another last generation."""
         self._order("resume", generations=generations)
+
+    def usage(self) -> UsageOfRun:
+        """Its GPU hours and cost. `training` divides them by purpose and by generation, and names the largest loss."""
+        return Run(self._agents, self.training_id).usage()
+
+    def set_budget(self, *, gpu_hours: float | None = None, cost: float | None = None) -> None:
+        """Changes the limits that are given; `math.inf` removes one. If it is paused at its budget, it goes on."""
+        Run(self._agents, self.training_id).set_budget(gpu_hours=gpu_hours, cost=cost)
 
     def _order(self, action: str, **fields: object) -> Any:
         return self._agents.post_once(f"{self._path}/orders", present(action=action, **fields))

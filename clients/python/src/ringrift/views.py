@@ -89,6 +89,7 @@ class StandingView(Dict[str, Any]):
 class RunStatusView(Dict[str, Any]):
     def __init__(self, fields: wire.RunStatus) -> None:
         super().__init__(fields)
+        self.budget = fields.get("budget")
         self.builds = fields.get("builds")
         self.command = fields.get("command")
         self.compared = fields.get("compared")
@@ -131,6 +132,8 @@ class RunStatusView(Dict[str, Any]):
         self.without_image = fields.get("without_image", [])
 
     if TYPE_CHECKING:
+        @overload
+        def __getitem__(self, key: Literal["budget"]) -> Optional[wire.BudgetStatus]: ...
         @overload
         def __getitem__(self, key: Literal["builds"]) -> Optional[wire.Builds]: ...
         @overload

@@ -130,6 +130,18 @@ class RetryTasks(TypedDict, total=False):
     upload: Optional[str]
 
 
+class Budget(TypedDict, total=False):
+    cost: Optional[float]
+    gpu_hours: Optional[float]
+
+
+class BudgetStatus(TypedDict):
+    cost: float
+    exhausted: bool
+    gpu_hours: float
+    limits: Budget
+
+
 class Bench(TypedDict):
     expected: bool
     nodes: int
@@ -303,6 +315,7 @@ class _RunStatus(TypedDict):
 
 
 class RunStatus(_RunStatus, total=False):
+    budget: Optional[BudgetStatus]
     builds: Optional[Builds]
     command: Optional[str]
     compared: Optional[ComparedPairs]
@@ -911,6 +924,7 @@ class _Submit(TypedDict):
 
 class Submit(_Submit, total=False):
     after: List[str]
+    budget: Optional[Budget]
     cluster_id: Optional[str]
     owner: Optional[str]
     pool: Optional[str]
@@ -976,3 +990,112 @@ class TaskPage(_TaskPage, total=False):
 class TriggerReply(TypedDict):
     reason: str
     should_train: bool
+
+
+class _UsageAmounts(TypedDict):
+    cost: float
+    cpu_busy_hours: float
+    cpu_hours: float
+    evicted_attempts: int
+    evicted_cost: float
+    evicted_cpu_hours: float
+    evicted_gpu_hours: float
+    gpu_hours: float
+    gpu_measured_hours: float
+    lost_attempts: int
+    lost_cost: float
+    lost_cpu_hours: float
+    lost_gpu_hours: float
+
+
+class UsageAmounts(_UsageAmounts, total=False):
+    gpu_busy_hours: Optional[float]
+
+
+class UsageToGeneration(TypedDict):
+    cost: float
+    generation: int
+    gpu_hours: float
+
+
+class GpuHours(TypedDict):
+    matches: float
+    repeated: float
+    self_play: float
+    startup: float
+    training: float
+    transfers: float
+
+
+LossCause = Literal[
+    "startup",
+    "transfers",
+    "repeated",
+    "idle_self_play",
+    "idle_training",
+    "idle_matches",
+]
+
+
+class LargestLoss(TypedDict):
+    cause: LossCause
+    gpu_hours: float
+    remedy: str
+
+
+class _TrainingUsage(TypedDict):
+    bytes_in_store: int
+    bytes_on_nodes: int
+    generations: List[UsageToGeneration]
+    gpu_hours: GpuHours
+
+
+class TrainingUsage(_TrainingUsage, total=False):
+    largest_loss: Optional[LargestLoss]
+
+
+class _UsageOfRun(TypedDict):
+    amounts: UsageAmounts
+    run_id: str
+
+
+class UsageOfRun(_UsageOfRun, total=False):
+    budget: Optional[BudgetStatus]
+    training: Optional[TrainingUsage]
+
+
+UsageKey = Literal["day", "queue", "namespace", "submitter", "run", "node"]
+
+
+class _UsageRow(TypedDict):
+    cost: float
+    cpu_busy_hours: float
+    cpu_hours: float
+    evicted_attempts: int
+    evicted_cost: float
+    evicted_cpu_hours: float
+    evicted_gpu_hours: float
+    gpu_hours: float
+    gpu_measured_hours: float
+    lost_attempts: int
+    lost_cost: float
+    lost_cpu_hours: float
+    lost_gpu_hours: float
+    idle: bool
+
+
+class UsageRow(_UsageRow, total=False):
+    gpu_busy_hours: Optional[float]
+    day: Optional[str]
+    namespace: Optional[str]
+    node: Optional[str]
+    queue: Optional[str]
+    run: Optional[str]
+    submitter: Optional[str]
+
+
+class UsageTable(TypedDict):
+    by: List[UsageKey]
+    cost: float
+    rows: List[UsageRow]
+    tasks: UsageAmounts
