@@ -6,8 +6,11 @@
 from __future__ import annotations
 
 import json
+import os
 import re
+import subprocess
 import sys
+import tarfile
 import tempfile
 from pathlib import Path
 from typing import Dict, List
@@ -21,7 +24,8 @@ from nodes import Agents, wait_for
 CHROMIUM = "/usr/bin/chromium-headless-shell"
 WAIT_SECONDS = 120
 # The pictures of these pages go into the documents.
-PICTURES = {"overview": "light", "gauntlet": "light", "training": "dark", "pair": "light"}
+PICTURES = {"overview": "light", "gauntlet": "light", "training": "dark", "pair": "light", "node": "light"}
+DRIVER = Path(__file__).resolve().parents[3] / "agent/tests/agent/gpus/nvml.c"
 expect.set_options(timeout=30_000)
 
 
@@ -31,9 +35,24 @@ def typed(agents: Agents, *words: str) -> str:
     return done.stdout.decode().strip()
 
 
+def simulate_gpus(folder: Path) -> Dict[str, str]:
+    """Returns the settings that give each agent two GPUs and a price. The driver reads its files in the working directory."""
+    subprocess.run(["cc", "-shared", "-fPIC", "-o", folder / "libnvidia-ml.so.1", DRIVER], check=True)
+    loads = {"GPU-5f2b81c0": "93 18400", "GPU-a07c33d1": "61 9200"}
+    cards = [f"0:{place} {card} 24564 ok NVIDIA GeForce RTX 4090\n" for place, card in enumerate(loads)]
+    (folder / "cards").write_text("".join(cards))
+    for card, load in loads.items():
+        (folder / f"load-{card}").write_text(load)
+    os.chdir(folder)
+    return {"LD_LIBRARY_PATH": str(folder), "RINGRIFT_PRICE": "0.8"}
+
+
 def fill(agents: Agents, hexzero: str) -> Dict[str, str]:
     """Gives the cluster runs of each kind. Returns the path of each page."""
     post, run = agents.client._agents.post, agents.client.run
+    on_gpu = ["--gpus=1", "--label=name=n2", "--scratch"]
+    typed(agents, "submit", "--run-id=pretrain", *on_gpu, "--", "sleep", "3600")
+    typed(agents, "submit", "--run-id=plot", *on_gpu, "--output=plot.html", "--", "sh", "-c", "sleep 20; echo '<b>loss</b>' > plot.html")
     players = [f"--contestant=n{nodes}=own@nodes={nodes}" for nodes in (50, 200, 800)]
     typed(agents, "tournament", "run", "--run-id=cup-7", "--pairs=8", *players)
     spec = {
@@ -41,9 +60,9 @@ def fill(agents: Agents, hexzero: str) -> Dict[str, str]:
         "lag": 0,
         "initial": {"program": {"argv": [hexzero, "init"]}},
         "generation": {"games": 384, "games_per_shard": 128},
-        "play": {"argv": [hexzero, "play"]},
+        "play": {"argv": [hexzero, "play"], "resources": {"gpus": 1}},
         "window": {"positions_min": 40_000, "positions_max": 40_000},
-        "train": {"argv": [hexzero, "train"]},
+        "train": {"argv": [hexzero, "train"], "resources": {"gpus": 1}},
         "gate": {"limit": {"nodes": 16}, "play": {"runner": {"argv": [hexzero, "pair"]}}, "stop": {"elo1_milli": 80_000, "pairs_max": 64}},
         "rating": {"pairs": 32, "back": [1]},
     }
@@ -65,11 +84,12 @@ def fill(agents: Agents, hexzero: str) -> Dict[str, str]:
     typed(agents, "submit", "--run-id=big-eval", "--gpus=8", "--", "true")
     typed(agents, "submit", "--run-id=selfplay", "--count=1000", "--parallelism=2", "--", "sleep", "1")
     run("hex-match").wait(timeout=WAIT_SECONDS)
+    run("plot").wait(timeout=WAIT_SECONDS)
     runs = {"gauntlet": "nightly-212", "tournament": "cup-7", "training": "hex", "job": "sweep", "pair": "cup-7/pairs/2/0", "stones": "hex-match/pairs/0/0"}
     runs.update(results="wide", failures="sweep?error=3", optimization="tune")
-    pages = {name: f"/ui/{name}" for name in ("runs", "trainings", "ratings", "nodes", "events")}
+    pages = {name: f"/ui/{name}" for name in ("runs", "trainings", "ratings", "nodes", "usage", "events")}
     others = {"overview": "/dashboard", "queues": "/work_queue", "task": "/ui/work/sweep/3", "waiting": "/ui/work/big-eval/0", "question": "/ui/do/drain/n2"}
-    others["rollback"] = "/ui/do/rollback/hex"
+    others.update(rollback="/ui/do/rollback/hex", node="/ui/nodes/n2?last=10m", load="/ui/work/plot/0")
     return {**pages, **others, **{name: f"/ui/runs/{path}" for name, path in runs.items()}}
 
 
@@ -107,6 +127,11 @@ def use(page: Page, agents: Agents, base: str) -> None:
     with page.expect_download() as download:
         page.get_by_role("link", name="Results as CSV").click()
     assert download.value.path().read_text().strip() == typed(agents, "results", "wide", "--csv")
+    page.goto(f"{base}/ui/work/plot/0")
+    with page.expect_download() as download:
+        page.get_by_role("link", name="plot-0").click()
+    with tarfile.open(download.value.path()) as outputs:
+        assert (download.value.suggested_filename, outputs.getnames()) == ("plot-0.tar", ["plot.html"])
     page.goto(f"{base}/ui/runs/hex")
     page.get_by_role("link", name="g8", exact=True).click()
     expect(page.locator("tbody")).to_contain_text("hex.g8.train")
@@ -185,7 +210,7 @@ def main() -> None:
         raise SystemExit("usage: browser.py HEXZERO FOLDER_FOR_ALL_PICTURES FOLDER_FOR_THOSE_OF_THE_DOCUMENTS")
     hexzero, pictures, documents = (Path(word).resolve() for word in sys.argv[1:])
     pictures.mkdir(parents=True, exist_ok=True)
-    with tempfile.TemporaryDirectory(prefix="pages") as folder, Agents(Path(folder)) as agents, sync_playwright() as playwright:
+    with tempfile.TemporaryDirectory(prefix="pages") as folder, Agents(Path(folder), simulate_gpus(Path(folder))) as agents, sync_playwright() as playwright:
         browser, base = playwright.chromium.launch(executable_path=CHROMIUM), f"http://{agents.addresses[1]}"
         page, complaints = browser.new_context().new_page(), []
         page.on("console", lambda message: complaints.append(message.text))
@@ -203,7 +228,7 @@ def main() -> None:
         found += reports(browser, agents, pictures) + complaints
         print(f"{len(paths) + 4} pages in two themes and on a phone: {len(found)} findings", *found, sep="\n", flush=True)
         use(browser.new_context(java_script_enabled=False, storage_state=page.context.storage_state()).new_page(), agents, base)
-        print("sorting, paging, CSV, search, retry, priority, cancel, drain, comparison, rollback and the board work without scripts", flush=True)
+        print("sorting, paging, downloads, search, retry, priority, cancel, drain, comparison, rollback and the board work without scripts", flush=True)
         stay_live(page, agents)
         print("open pages told of the killed leader, and went on by themselves")
     sys.exit(1 if found else 0)
