@@ -56,6 +56,7 @@ const DOCUMENTS: &[&str] = &[
     "docs/operations/tenants.md",
     "docs/operations/security.md",
     "docs/operations/notifications.md",
+    "docs/guides/usage.md",
     "docs/operations/networks.md",
     "docs/operations/kubernetes.md",
     "CONTRIBUTING.md",
