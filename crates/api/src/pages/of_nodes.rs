@@ -96,7 +96,8 @@ pub(crate) async fn usage(
     State(requests): State<Arc<Requests>>,
     Query(UsageChoice { by, .. }): Query<UsageChoice>,
 ) -> Shown {
-    let today = day_of(requests.replica()?.next_moment());
+    let now = requests.replica()?.next_moment();
+    let today = requests.view_own(|machine| day_of(machine.time_of_accounts(now)))?;
     let since = usage::day_in_words(today.saturating_sub(DAYS_SHOWN - 1));
     let first_key = by.and_then(|keys| keys.split(',').next().map(str::to_owned));
     let query = TotalsQuery { by: first_key, since: Some(since.clone()), ..TotalsQuery::default() };
