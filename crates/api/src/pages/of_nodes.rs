@@ -15,7 +15,6 @@ use ringrift_web::pages::load::SAMPLES_DRAWN;
 use ringrift_web::pages::node::{self, HeldTask, NodeView};
 use ringrift_web::pages::usage::DAYS_SHOWN;
 use ringrift_wire::problem::Code;
-use ringrift_wire::status::PeerState;
 use ringrift_wire::usage::TotalsQuery;
 use ringrift_wire::usage::utilization::{Utilization, UtilizationQuery};
 use serde::Deserialize;
@@ -65,7 +64,7 @@ pub(crate) async fn node(
     if view.peer.is_none() && view.capacity.is_none() && view.usage.is_empty() {
         return Err(Failure::problem(Code::NotFound, format!("no node is named {name}")).into());
     }
-    if view.peer.as_ref().map_or(view.capacity.is_some(), |peer| peer.state != PeerState::Failed) {
+    if !view.is_gone() {
         let query = UtilizationQuery { last_seconds: Some(period), ..UtilizationQuery::default() };
         view.utilization = samples(&app, &id, None, query).await;
     }

@@ -66,13 +66,23 @@ pub struct NodeView {
     pub utilization: Result<Utilization, String>,
 }
 
+impl NodeView {
+    /// Whether it has failed or left. A runner is there as long as it has resources.
+    #[must_use]
+    pub fn is_gone(&self) -> bool {
+        match &self.peer {
+            Some(peer) => peer.state == PeerState::Failed,
+            None => self.capacity.is_none(),
+        }
+    }
+}
+
 /// The page.
 #[must_use]
 pub fn page(view: &NodeView, made: Made) -> Page {
     let NodeView { name, peer, capacity, drain, held, period, utilization, .. } = view;
-    let is_gone = peer.as_ref().map_or(capacity.is_none(), |peer| peer.state == PeerState::Failed);
     let answer = match held {
-        _ if is_gone => "It is gone".to_owned(),
+        _ if view.is_gone() => "It is gone".to_owned(),
         0 => "It runs no task".to_owned(),
         tasks => format!("It runs {}", amount(*tasks, "task")),
     };
