@@ -73,7 +73,7 @@ pub(crate) async fn of_run(requests: &Requests, id: &RunId) -> Result<UsageOfRun
                 format!("belongs to {paying}, which has its usage"),
             ));
         }
-        let used = machine.accounts_at(now).of_run(id).cloned().unwrap_or_default();
+        let used = machine.usage_of_run(id, now);
         let training =
             machine.trainings().get(id).map(|found| (Arc::clone(found), machine.freeze()));
         Ok((used, usage::budget_of(machine, id, now), training))

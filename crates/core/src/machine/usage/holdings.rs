@@ -64,6 +64,38 @@ impl Holding {
         Charge { gpu_us, cpu_us, cost }
     }
 
+    /// Its use on each day, if it ends at this time.
+    fn days(&self, until: Moment, price: u64) -> impl Iterator<Item = (u32, Usage)> {
+        let last_day = day_of(until.max(self.since));
+        Books::pieces(self.since, until).map(move |(day, time)| {
+            let mut usage = Usage { reserved: self.charge(time, price), ..Usage::default() };
+            let attempts = u64::from(day == last_day);
+            let interrupted = Interrupted { attempts, reserved: usage.reserved };
+            match self.end {
+                Some((AttemptEnd::Lost, _)) => usage.lost = interrupted,
+                Some((AttemptEnd::Evicted, _)) => usage.evicted = interrupted,
+                Some((AttemptEnd::Failed, _)) | None => {}
+            }
+            (day, usage)
+        })
+    }
+
+    fn add_to_run(&self, of_run: &mut RunUsage, until: Moment, price: u64) {
+        let mut total = Usage::default();
+        for (_day, usage) in self.days(until, price) {
+            total.add(&usage);
+        }
+        of_run.total.add(&total);
+        let Some((generation, activity)) = self.payer.stage else { return };
+        of_run.add_to_generation(generation, &total.reserved);
+        let of_activity = of_run.activities.entry(activity).or_default();
+        of_activity.reserved_us = of_activity.reserved_us.saturating_add(total.reserved.gpu_us);
+        if self.end.is_some() {
+            let discarded = self.charge(until.since(self.saved), 0).gpu_us;
+            of_activity.discarded_us = of_activity.discarded_us.saturating_add(discarded);
+        }
+    }
+
     /// Takes its end back. If the calendar has gone back since then, its time so far stays as long as it was.
     fn resume(&mut self, now: Moment) {
         let ahead = self.end.take().map_or(0, |(_, at)| at.since(now).0);
@@ -111,30 +143,20 @@ impl Accounts {
     pub(super) fn book(&mut self, id: WorkId, holding: &Holding, until: Moment) {
         let price = self.price_of(holding);
         let node = booked_name(&holding.node);
-        let last_day = day_of(until.max(holding.since));
-        let mut total = Usage::default();
-        for (day, time) in Books::pieces(holding.since, until) {
-            let mut usage = Usage { reserved: holding.charge(time, price), ..Usage::default() };
-            let attempts = u64::from(day == last_day);
-            let interrupted = Interrupted { attempts, reserved: usage.reserved };
-            match holding.end {
-                Some((AttemptEnd::Lost, _)) => usage.lost = interrupted,
-                Some((AttemptEnd::Evicted, _)) => usage.evicted = interrupted,
-                Some((AttemptEnd::Failed, _)) | None => {}
-            }
+        for (day, usage) in holding.days(until, price) {
             self.books.add(day, &holding.payer.account, &node, &usage);
-            total.add(&usage);
         }
-        let Some(of_run) = self.paying_for(id, holding) else { return };
-        of_run.total.add(&total);
-        let Some((generation, activity)) = holding.payer.stage else { return };
-        of_run.add_to_generation(generation, &total.reserved);
-        let of_activity = of_run.activities.entry(activity).or_default();
-        of_activity.reserved_us = of_activity.reserved_us.saturating_add(total.reserved.gpu_us);
-        if holding.end.is_some() {
-            let discarded = holding.charge(until.since(holding.saved), 0).gpu_us;
-            of_activity.discarded_us = of_activity.discarded_us.saturating_add(discarded);
+        if let Some(of_run) = self.paying_for(id, holding) {
+            holding.add_to_run(of_run, until, price);
         }
+    }
+
+    fn holdings_of<'a>(
+        &'a self,
+        of_run: &'a RunUsage,
+    ) -> impl Iterator<Item = (WorkId, &'a Holding)> {
+        let of_items = of_run.open.iter().filter_map(|id| Some((*id, self.holdings.get(id)?)));
+        of_items.flat_map(|(id, holdings)| holdings.iter().map(move |holding| (id, holding)))
     }
 }
 
@@ -273,13 +295,24 @@ impl Machine {
         let accounts = &self.facts.accounts;
         let Some(usage) = accounts.of_run(run) else { return Charge::default() };
         let mut spent = usage.total.reserved;
-        for id in &usage.open {
-            for holding in accounts.holdings.get(id).into_iter().flatten() {
-                let time = self.held_until(*id, holding, now).since(holding.since);
-                spent.add(&holding.charge(time, accounts.price_of(holding)));
-            }
+        for (id, holding) in accounts.holdings_of(usage) {
+            let time = self.held_until(id, holding, now).since(holding.since);
+            spent.add(&holding.charge(time, accounts.price_of(holding)));
         }
         spent
+    }
+
+    /// The use by a run, a Training or an Optimization, as it would be if its claims ended `now`.
+    #[must_use]
+    pub fn usage_of_run(&self, run: &RunId, now: Moment) -> RunUsage {
+        let accounts = &self.facts.accounts;
+        let Some(booked) = accounts.of_run(run) else { return RunUsage::default() };
+        let mut usage = booked.clone();
+        for (id, holding) in accounts.holdings_of(booked) {
+            let until = self.held_until(id, holding, now.max(self.facts.now));
+            holding.add_to_run(&mut usage, until, accounts.price_of(holding));
+        }
+        usage
     }
 
     /// The claims that are counted although they have ended, and the other way round.

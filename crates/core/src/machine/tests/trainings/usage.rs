@@ -30,7 +30,7 @@ fn playing() -> Loop {
 }
 
 fn usage(world: &Loop) -> RunUsage {
-    world.bench.machine.accounts_at(Moment(world.bench.now)).of_run(&id()).unwrap().clone()
+    world.bench.machine.usage_of_run(&id(), Moment(world.bench.now))
 }
 
 #[test]
