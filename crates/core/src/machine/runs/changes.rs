@@ -19,17 +19,16 @@ use crate::run::change::{ChangedRun, RunChange};
 use crate::run::{Run, RunSpec};
 
 impl Machine {
-    /// A caller must not resume one run of a loop that has used up its budget.
+    /// A caller must not resume a run whose budget is used up, or that of its loop.
     pub(in crate::machine) fn change_run_for_caller(
         &mut self,
         id: &RunId,
         version: Option<u64>,
         change: RunChange,
     ) -> Result<Reply, Refusal> {
-        if change.suspended == Some(false)
-            && let Some(parent) = self.parent_of(id)
-        {
-            self.check_budget(parent)?;
+        self.active_run(id)?;
+        if change.suspended == Some(false) && self.is_suspended(id) {
+            self.check_budget(self.paying_run(id))?;
         }
         self.change_run(id, version, change)
     }
@@ -67,9 +66,6 @@ impl Machine {
             other => other,
         })?;
         let suspended = change.suspended.unwrap_or(before.suspended);
-        if before.suspended && !suspended {
-            self.check_budget(id)?;
-        }
         if spec == run.spec && suspended == before.suspended {
             return Ok(Reply::Done);
         }
