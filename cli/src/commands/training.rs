@@ -297,7 +297,10 @@ async fn show(client: &Client, id: &RunId, last: usize, json: bool) -> Result<Ex
     }
     view::show(&recent);
     if let Some(used) = used {
-        usage::show(&status(client, id, usize::MAX).await?, &used);
+        let has_plots = used.amounts.gpu_hours > 0.0 || used.amounts.cost > 0.0;
+        let lacks_generations = has_plots && recent.generations.len() >= last;
+        let all = if lacks_generations { status(client, id, usize::MAX).await? } else { recent };
+        usage::show(&all, &used);
     }
     Ok(ExitCode::SUCCESS)
 }

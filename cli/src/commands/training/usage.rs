@@ -11,7 +11,7 @@ use crate::output;
 const COLUMNS: usize = 32;
 const ROWS: usize = 8;
 
-/// `status` must have all generations.
+/// The plots show the generations of `status`.
 pub(super) fn show(status: &TrainingStatus, usage: &UsageOfRun) {
     let Some(training) = &usage.training else { return };
     output::line(&format!("\nused: {}", usage.amounts));
