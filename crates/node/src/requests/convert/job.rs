@@ -119,7 +119,7 @@ pub fn quick_result(
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use ringrift_core::command::{Batch, Claim, Command, Reply};
     use ringrift_core::id::{Position, QueueName, RunId};
     use ringrift_core::queue::item::State;
@@ -130,13 +130,13 @@ mod tests {
     use super::*;
 
     /// Applies a command as the next log entry.
-    fn apply(machine: &mut Machine, command: Command) -> Reply {
+    pub(crate) fn apply(machine: &mut Machine, command: Command) -> Reply {
         let position = Position { term: 1, index: machine.applied().index + 1 };
         let batch = Batch { now: Moment(1_000 * position.index), commands: vec![command] };
         machine.apply(position, &batch).remove(0).unwrap()
     }
 
-    fn submit(machine: &mut Machine, id: &str, spec: serde_json::Value) -> RunId {
+    pub(crate) fn submit(machine: &mut Machine, id: &str, spec: serde_json::Value) -> RunId {
         let run: RunId = id.parse().unwrap();
         let spec = run::spec("", &run, serde_json::from_value(spec).unwrap()).unwrap();
         let queue = QueueName::default();
@@ -145,6 +145,22 @@ mod tests {
         let step = plan::next_command(machine.run(&run).unwrap(), room, machine.format());
         apply(machine, step.unwrap());
         run
+    }
+
+    pub(crate) fn start_task(machine: &mut Machine, node: &str) {
+        let claim = Claim {
+            node: node.parse().unwrap(),
+            capabilities: [].into(),
+            labels: [].into(),
+            work_types: [].into(),
+            limit: 1,
+            lease: Span::seconds(300),
+        };
+        let Reply::Claimed(items) = apply(machine, Command::Claim(claim)) else { panic!() };
+        let State::Claimed(lease) = &items[0].state else { panic!() };
+        let work_id = items[0].id;
+        let token = lease.token;
+        apply(machine, Command::Start { work_id, token });
     }
 
     #[test]
@@ -156,19 +172,7 @@ mod tests {
             (job.status, job.assigned_to)
         };
         assert_eq!(short(&machine), (JobStatus::Pending, None));
-        let claim = Claim {
-            node: "gpu-1".parse().unwrap(),
-            capabilities: [].into(),
-            labels: [].into(),
-            work_types: [].into(),
-            limit: 1,
-            lease: Span::seconds(30),
-        };
-        let Reply::Claimed(items) = apply(&mut machine, Command::Claim(claim)) else { panic!() };
-        let State::Claimed(lease) = &items[0].state else { panic!() };
-        let work_id = items[0].id;
-        let token = lease.token;
-        apply(&mut machine, Command::Start { work_id, token });
+        start_task(&mut machine, "gpu-1");
         let node = Some("gpu-1".to_owned());
         assert_eq!(short(&machine), (JobStatus::Running, node));
         apply(&mut machine, Command::CancelRun { run: id.clone() });

@@ -20,7 +20,7 @@ use ringrift_wire::usage::report::{IdleReport, NodeReport, RunReport};
 use ringrift_wire::usage::words::USED_UP;
 pub use table::{Selection, day_in_words, table};
 
-use super::{id, seconds, span};
+use super::{id, seconds, span, unix_seconds};
 use crate::requests::failure::Failure;
 
 const SECOND_US: u64 = 1_000_000;
@@ -97,7 +97,7 @@ pub(super) fn with_budget(machine: &Machine, run: &RunId, mut status: RunStatus)
     status.budget = budget_of(machine, run, machine.now());
     let is_free =
         status.budget.is_some_and(|budget| budget.limits.cost.is_some() && budget.cost == 0.0);
-    let age = machine.now().0 as f64 / 1_000.0 - status.submitted_at;
+    let age = unix_seconds(machine.now()) - status.submitted_at;
     if is_free && status.running > 0 && age > FREE_SECONDS_MAX {
         status.warnings.push(FREE_TASKS.to_owned());
     }
@@ -231,4 +231,36 @@ fn measurement(given: RunReport) -> Result<RunMeasurement, Failure> {
         startup_us: time(given.gpu_startup_seconds)?,
         transfers_us: time(given.gpu_transfer_seconds)?,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use ringrift_core::command::{Command, FORMAT};
+    use ringrift_core::usage::UsageChange;
+    use serde_json::json;
+
+    use super::*;
+    use crate::requests::convert::job::tests::{apply, start_task, submit};
+    use crate::requests::convert::run;
+
+    #[test]
+    fn a_limit_of_cost_gets_a_warning_after_a_minute_of_free_tasks() {
+        let mut machine = Machine::default();
+        apply(&mut machine, Command::RaiseFormat { format: FORMAT });
+        let id = submit(&mut machine, "sweep", json!({ "job": { "argv": ["true"] } }));
+        start_task(&mut machine, "without-price");
+        // Each command takes a second.
+        let mut is_warned_after = |seconds, budget| {
+            for _ in 0..seconds {
+                let change = UsageChange::SetBudget { run: id.clone(), budget };
+                apply(&mut machine, Command::ChangeUsage(change));
+            }
+            let status = run::status(&machine, machine.run(&id).unwrap(), &[]);
+            status.warnings.contains(&FREE_TASKS.to_owned())
+        };
+        let of_cost = Budget { gpu_us: None, cost: Some(MONEY_UNIT) };
+        assert!(!is_warned_after(30, of_cost));
+        assert!(is_warned_after(30, of_cost));
+        assert!(!is_warned_after(1, Budget { gpu_us: Some(HOUR_US), cost: None }));
+    }
 }
