@@ -1,6 +1,6 @@
 module ringrift.dev/tests/cluster/kubernetes
 
-go 1.24.0
+go 1.27.0
 
 require (
 	google.golang.org/grpc v1.72.1
