@@ -23,12 +23,13 @@ fn main() -> io::Result<()> {
     compile_c(&workspace.join(GPU_TEST), "ringrift-gpu-test")
 }
 
-/// Rust's linker is a C compiler for the target.
+/// Rust's linker is a C compiler for the target. `gnu2x` is C23 under the name that the GCC of the
+/// Dockerfile's Debian knows too.
 fn compile_c(source: &Path, name: &str) -> io::Result<()> {
     let compiler = variable("RUSTC_LINKER").unwrap_or_else(|_unset| "cc".into());
     let status = Command::new(compiler)
         .arg(source)
-        .args(["-std=gnu11", "-Os", "-s", "-ldl", "-o"])
+        .args(["-std=gnu2x", "-Os", "-s", "-ldl", "-o"])
         .arg(PathBuf::from(variable("OUT_DIR")?).join(name))
         .status()?;
     if !status.success() {
