@@ -31,7 +31,6 @@ pub fn is_meant() -> bool {
 }
 
 /// Carries the command out.
-#[must_use]
 pub fn main() -> ExitCode {
     let TaskArgs { json, command: TaskCommand::Checkpoint } = TaskArgs::parse();
     let outcome = ringrift_client::checkpoint::request();

@@ -191,17 +191,27 @@ pub(crate) fn json<T: Serialize>(value: &T) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Prints the result of a command that has succeeded: as JSON, or for people.
-pub(crate) fn print<T: Serialize>(
+/// Prints the result of a command: as JSON, or for people.
+pub(crate) fn report<T: Serialize>(
     is_json: bool,
     value: &T,
     for_people: impl FnOnce(&T),
-) -> Result<ExitCode, Failure> {
+) -> Result<(), Failure> {
     if is_json {
         json(value)?;
     } else {
         for_people(value);
     }
+    Ok(())
+}
+
+/// As [`report`], for a command that has succeeded.
+pub(crate) fn print<T: Serialize>(
+    is_json: bool,
+    value: &T,
+    for_people: impl FnOnce(&T),
+) -> Result<ExitCode, Failure> {
+    report(is_json, value, for_people)?;
     Ok(ExitCode::SUCCESS)
 }
 

@@ -1,6 +1,6 @@
 # The same image as `make image`, for machines with a container engine. From the repository's root:
 #   docker build -f packaging/image/Dockerfile --build-arg RINGRIFT_COMMIT=$(git rev-parse HEAD) -t ringrift:dev .
-FROM rust:1.95-slim-bookworm AS build
+FROM rust:1.100-slim-bookworm AS build
 WORKDIR /src
 COPY . .
 ARG RINGRIFT_COMMIT

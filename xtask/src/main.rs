@@ -7,6 +7,8 @@ mod tidy;
 use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
+// With it, `cargo xtask` reuses the dependencies that the tests have compiled.
+use ringrift_features as _;
 
 #[derive(Parser)]
 #[command(about = "RingRift's chores: generated files, and the rules of the house as code.")]

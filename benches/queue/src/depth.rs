@@ -102,7 +102,7 @@ async fn fill<C: Client>(client: &C, items: u64) -> Result<(), Failure> {
         let left = Arc::clone(&left);
         workers.spawn(async move {
             let take = |left: u64| (left > 0).then(|| left.saturating_sub(FILL_BATCH));
-            while let Ok(before) = left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, take) {
+            while let Ok(before) = left.try_update(Ordering::Relaxed, Ordering::Relaxed, take) {
                 let batch = usize::try_from(before.min(FILL_BATCH)).unwrap_or(1);
                 until_done(|| client.enqueue(Payload::now(batch))).await?;
             }

@@ -75,7 +75,7 @@ pub(crate) async fn run(
     all.insert("doctor".to_owned(), json!(findings));
     if let Err(error) = status {
         all.insert("/status".to_owned(), json!({ "failed": error.to_string() }));
-        write(all)?;
+        let _written = write(all)?;
         return Err(error.into());
     }
     for path in WHOLE {

@@ -76,9 +76,9 @@ pub(crate) async fn run(
         // The switch is in the log, also if the leader changes now.
         now = client.get(PATH).await.unwrap_or(now);
     }
-    print(&now, json)?;
+    let printed = print(&now, json)?;
     let late = "the switch is committed, but some replicas have not applied it; they keep retrying";
-    now.has_switched().then_some(ExitCode::SUCCESS).ok_or_else(|| Failure::failed(late.to_owned()))
+    now.has_switched().then_some(printed).ok_or_else(|| Failure::failed(late.to_owned()))
 }
 
 async fn plan(client: &Client, target: &NewModes, json: bool) -> Result<ExitCode, Failure> {

@@ -76,7 +76,7 @@ pub(crate) async fn run(client: &Client, command: Notify, json: bool) -> Result<
             let test: WebhookTest = client
                 .post(&format!("/webhook/test?level={severity}{only}"), &serde_json::json!({}))
                 .await?;
-            output::print(json, &test, |test| {
+            output::report(json, &test, |test| {
                 test.errors.iter().for_each(|(name, error)| {
                     output::line(&format!("{name}: {}", error.as_deref().unwrap_or("delivered")))
                 });
@@ -84,8 +84,7 @@ pub(crate) async fn run(client: &Client, command: Notify, json: bool) -> Result<
             return Ok(if test.success { ExitCode::SUCCESS } else { ExitCode::FAILURE });
         }
     };
-    output::print(json, &receivers, list)?;
-    Ok(ExitCode::SUCCESS)
+    output::print(json, &receivers, list)
 }
 
 fn list(Receivers { receivers, quiet_seconds }: &Receivers) {

@@ -371,7 +371,7 @@ async fn watch(client: &Client, id: &RunId, json: bool) -> Result<ExitCode, Fail
             .then_some(status)
     });
     let status = ended.await?;
-    print(json, &status, view::heading)?;
+    output::report(json, &status, view::heading)?;
     Ok(ExitCode::from(status.summary.diverged.map_or(0, |_| EXIT_RUN_FAILED)))
 }
 
@@ -406,7 +406,7 @@ async fn replay(
     let ([same, other], differing) =
         follow(client, path(id, usize::MAX), view::concerns, outcome).await?;
     let counts = serde_json::json!({ "same": same, "other": other, "differing": differing });
-    print(json, &counts, |_| {
+    output::report(json, &counts, |_| {
         output::line(&format!(
             "g{generation}: {same} of {} shards have the same digest again",
             same + other

@@ -66,9 +66,11 @@ fn system(action: impl Into<String>) -> impl FnOnce(std::io::Error) -> ClusterEr
 pub fn built_programs() -> PathBuf {
     let mut directory = std::env::current_exe().unwrap_or_default();
     directory.pop();
-    // Test programs lie one level deeper.
-    if directory.ends_with("deps") {
-        directory.pop();
+    // Test programs lie in `build/PACKAGE/HASH/out` below it.
+    if directory.ends_with("out")
+        && let Some(above) = directory.ancestors().nth(4)
+    {
+        return above.to_owned();
     }
     directory
 }

@@ -67,7 +67,6 @@ enum Command {
 
 impl Args {
     /// Does what the arguments ask for; the value is the exit status of the process.
-    #[must_use]
     pub fn run(self) -> ExitCode {
         match self.command {
             Command::Pair => play_pair(),

@@ -90,7 +90,6 @@ impl Drop for Group {
 /// The guard's life: wait until the runner has gone, then kill the own group.
 ///
 /// Returns only when called by hand, outside a group of its own.
-#[must_use]
 pub fn guard() -> ExitCode {
     // A guard that does not lead its group would kill strangers.
     let own = rustix::process::getpid();

@@ -22,7 +22,6 @@ const REFUSAL: &str = "ringrift-leash: cannot execute ";
 
 /// Ties this process to `parent` and becomes the program, at least as nice as asked for. Returns only
 /// when that failed.
-#[must_use]
 pub fn launch(parent: i32, nice: i32, argv: &[OsString]) -> ExitCode {
     let Some((program, arguments)) = argv.split_first() else {
         return ExitCode::from(EXIT_CANNOT_EXECUTE);

@@ -81,6 +81,7 @@ impl Transport {
         bundle: &[u8],
         stall_timeout: Duration,
     ) -> object_store::Result<Self> {
+        #[expect(deprecated, reason = "the same provider as that of `ringrift-trust`")]
         let _installed_before = rustls::crypto::ring::default_provider().install_default();
         let mut options = options.clone().with_timeout_disabled().with_read_timeout(stall_timeout);
         for root in TLS_SERVER_ROOT_CERTS {

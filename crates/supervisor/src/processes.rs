@@ -127,7 +127,6 @@ fn field_in(stat: &str, at: usize) -> Option<&str> {
 
 #[cfg(test)]
 mod tests {
-    use std::io::Read as _;
     use std::process::{Command, Stdio};
 
     use super::*;

@@ -28,6 +28,7 @@ use std::time::Duration;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use identity::{Credentials, NodePublicKey};
+pub use material::provider;
 use material::{Basis, Material};
 use pin::Pin;
 use rcgen::PublicKeyData as _;

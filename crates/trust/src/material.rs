@@ -269,6 +269,8 @@ fn derive(from: &hkdf::Prk, purpose: &[u8]) -> Result<[u8; 32], TrustError> {
 }
 
 /// The one provider of cryptography in the product.
-pub(super) fn provider() -> Arc<CryptoProvider> {
+#[must_use]
+#[expect(deprecated, reason = "its successor, AWS-LC, would add a large C library to every build")]
+pub fn provider() -> Arc<CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }

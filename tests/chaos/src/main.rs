@@ -71,12 +71,10 @@ async fn chaos(mut args: Args) -> Result<bool, Failure> {
     Ok(held)
 }
 
-#[expect(clippy::print_stdout, reason = "the result is for a person or a program")]
 fn say(text: &str) {
     println!("{text}");
 }
 
-#[expect(clippy::print_stderr, reason = "what is no result goes beside it")]
 fn complain(text: &str) {
     eprintln!("{text}");
 }

@@ -3,7 +3,6 @@
 //!
 //! Run with `make test`, or alone: `make test STAGES="kubernetes api"`.
 #![expect(clippy::disallowed_methods, reason = "a test of a running product waits by the clock")]
-#![expect(clippy::print_stdout, reason = "the test shows what a person would see")]
 
 mod admission;
 mod control;

@@ -2,7 +2,6 @@
 //! refused.
 //!
 //! Run with `make test`, or alone: `make test STAGES="kubernetes chart"`.
-#![expect(clippy::print_stdout, reason = "the test shows what it has looked at")]
 
 mod releases;
 

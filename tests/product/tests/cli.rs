@@ -1,5 +1,4 @@
 //! The CLI against one real agent: what it prints, and its exit statuses.
-#![expect(clippy::unwrap_used, reason = "a test says what failed by failing")]
 
 mod again;
 mod any_game;

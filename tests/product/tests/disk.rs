@@ -1,7 +1,6 @@
 //! A full disk under a real agent: work ends, no new work begins, and nothing is lost.
 //!
 //! The disk is a small file system in memory, which only root may mount.
-#![expect(clippy::unwrap_used, reason = "a test says what failed by failing")]
 
 mod wild;
 

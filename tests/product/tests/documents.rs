@@ -7,7 +7,6 @@
 //! `tests/scripts/network` run those marked `head`, `laptop`, `fleet`, `node` and `gateway`.
 //!
 //! Needs root, for namespaces.
-#![expect(clippy::unwrap_used, clippy::panic, reason = "a test says what failed by failing")]
 
 use std::fs;
 use std::path::{Path, PathBuf};

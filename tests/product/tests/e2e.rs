@@ -3,7 +3,6 @@
 //! `make test-full` runs all of them: `make e2e` those of pools, `make e2e-long` those of day two, `make e2e-training` a Training, and `make e2e-platform`
 //! those with the tools of a platform team.
 #![expect(clippy::disallowed_methods, reason = "a test of a running product waits by the clock")]
-#![expect(clippy::print_stdout, reason = "the test shows what a person would see")]
 
 mod day_two;
 mod faults;

@@ -1,6 +1,5 @@
 //! Three real agents, real engines, and SIGKILL: no pair is lost, none counts twice, and the verdict
 //! is the one that an undisturbed run gives. A machine that stands still costs no election.
-#![expect(clippy::unwrap_used, reason = "a test says what failed by failing")]
 
 use std::time::Duration;
 

@@ -1,5 +1,4 @@
 //! Voters are killed, and return with their disks at other addresses.
-#![expect(clippy::unwrap_used, reason = "a test says what failed by failing")]
 
 use std::time::Duration;
 

@@ -2,7 +2,6 @@
 //! connections.
 //!
 //! The server's users have their home in a folder of the test, so nothing is left on this machine.
-#![expect(clippy::unwrap_used, reason = "a test says what failed by failing")]
 
 use std::fs;
 use std::path::Path;

@@ -1,7 +1,6 @@
 //! Agents of this version and of the one before it form one cluster. A cluster of three is upgraded agent by
 //! agent, rolled back, and upgraded again, while clients add items and carry them out. Every item that was
 //! acknowledged is completed exactly once, and what users stored stays whole.
-#![expect(clippy::unwrap_used, reason = "a test says what failed by failing")]
 
 mod resumed;
 mod stored;

@@ -240,7 +240,6 @@ fn main() -> ExitCode {
     if failed.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-#[expect(clippy::print_stdout, clippy::print_stderr, reason = "a program for people at a terminal")]
 fn print(outcome: Result<String, String>) -> ExitCode {
     match &outcome {
         Ok(figures) => println!("{figures}"),
@@ -249,7 +248,6 @@ fn print(outcome: Result<String, String>) -> ExitCode {
     ExitCode::from(u8::from(outcome.is_err()))
 }
 
-#[expect(clippy::print_stdout, clippy::print_stderr, reason = "a program for people at a terminal")]
 fn report(summary: &Summary, verdicts: usize, failed: &[&Played], json: bool, game: Game) {
     for Played { seed, failure, operations: _, verdict: _, consensus: _ } in failed {
         let why = failure.as_deref().unwrap_or_default();

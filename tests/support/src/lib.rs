@@ -1,5 +1,4 @@
 //! Code that the tests of several crates share. It uses no crate of the product, so each of them can use it.
-#![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 pub mod fuzz;
 pub mod golden;

@@ -25,7 +25,7 @@ fn crates(tree: &Tree) -> impl Iterator<Item = (&str, &str)> {
     tree.ending("/Cargo.toml")
 }
 
-/// Every crate inherits the workspace's lints.
+/// Every crate with code inherits the workspace's lints.
 pub(crate) fn lints(tree: &Tree) -> Vec<Violation> {
     let inherits = |text: &str| {
         sections(text).iter().any(|(name, lines)| {
@@ -33,7 +33,7 @@ pub(crate) fn lints(tree: &Tree) -> Vec<Violation> {
         })
     };
     crates(tree)
-        .filter(|(_, text)| !inherits(text))
+        .filter(|(path, text)| *path != FEATURES_MANIFEST && !inherits(text))
         .map(|(path, _)| Violation::of_file(path, "add `[lints]` with `workspace = true`"))
         .collect()
 }

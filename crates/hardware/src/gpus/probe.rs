@@ -121,7 +121,6 @@ fn inherited() -> Vec<(String, OsString)> {
 }
 
 /// Carries out `ringrift-agent probe`. `words` begin with `probe`.
-#[must_use]
 pub fn main(words: impl Iterator<Item = OsString>) -> ExitCode {
     let mut args = ProbeArgs::parse_from(words);
     if args.watch {

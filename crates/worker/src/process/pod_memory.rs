@@ -109,7 +109,7 @@ impl MemoryWatch<'_> {
         matches!(
             ending,
             Ending::Signalled { signal: 9 } | Ending::Exited { code: 137 } | Ending::Lost
-        ) && kills.fetch_update(Ordering::Relaxed, Ordering::Relaxed, blame).is_ok()
+        ) && kills.try_update(Ordering::Relaxed, Ordering::Relaxed, blame).is_ok()
     }
 }
 

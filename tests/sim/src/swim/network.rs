@@ -79,7 +79,6 @@ pub(crate) fn http_address(number: usize) -> String {
     format!("{}:8770", swim_address(number).ip())
 }
 
-#[expect(clippy::expect_used, reason = "the name and the addresses are valid for every number")]
 pub(crate) fn identity(number: usize, generation: u64) -> Identity {
     let name = format!("gpu-{number:05}").parse().expect("a name");
     let swim = swim_address(number);

@@ -2,7 +2,7 @@ use alloc::string::ToString;
 use alloc::vec::Vec;
 use core::net::SocketAddr;
 
-use foca::{Codec as _, Header, Member, Message, State};
+use foca::{Header, Member, Message, State};
 use proptest::prelude::*;
 
 use super::*;

@@ -1,6 +1,6 @@
 //! Sequences of decisions, each checked for a majority before and after it.
 
-use rand::{RngExt as _, SeedableRng as _};
+use rand::SeedableRng as _;
 
 use super::*;
 

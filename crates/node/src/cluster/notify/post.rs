@@ -1,6 +1,5 @@
 //! Posts a message to a receiver, signed as Standard Webhooks 1.0 says.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use base64::Engine as _;
@@ -11,7 +10,7 @@ use reqwest::{Client, Response, Url};
 use ring::hmac;
 use ringrift_core::time::{Moment, Span};
 use tokio::sync::OnceCell;
-use tokio_rustls::rustls::{ClientConfig, RootCertStore, crypto};
+use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
 use super::message::Message;
 use crate::requests::convert;
@@ -38,7 +37,7 @@ pub(super) struct Poster(OnceCell<Client>);
 fn client() -> Result<Client, Box<dyn std::error::Error + Send + Sync>> {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(ringrift_trust::gateway::public_authorities());
-    let tls = ClientConfig::builder_with_provider(Arc::new(crypto::ring::default_provider()));
+    let tls = ClientConfig::builder_with_provider(ringrift_trust::provider());
     let tls = tls
         .with_safe_default_protocol_versions()?
         .with_root_certificates(roots)
