@@ -222,6 +222,11 @@ each:
     }
 
     #[test]
+    fn a_number_or_a_boolean_may_have_quotes() {
+        assert_eq!(from_yaml::<(u32, f64, bool)>(r#"["4", '0.5', "true"]"#), Ok((4, 0.5, true)));
+    }
+
+    #[test]
     fn an_error_names_the_line_in_the_source() {
         let error = from_yaml::<Vec<u8>>("- 1\n- 2\n- many\n").unwrap_err();
         assert!(error.contains("line 3"), "{error}");
