@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import importlib.resources
 import importlib.util
@@ -66,7 +67,9 @@ def own_files() -> dict[str, bytes]:
     files = sources_of("ringrift", "ringrift.loop", "cloudpickle")
     for name in PRECOMPILED & files.keys():
         code = compile(files[name], name, "exec", dont_inherit=True)
-        files[f"{name}c"] = UNCHECKED_PYC_HEADER + marshal.dumps(code, MARSHAL_VERSION)
+        # That version cannot write the constant slices of Python 3.14. The runner compiles such a file itself.
+        with contextlib.suppress(ValueError):
+            files[f"{name}c"] = UNCHECKED_PYC_HEADER + marshal.dumps(code, MARSHAL_VERSION)
     return {**files, "__main__.py": files["ringrift/launcher.py"]}
 
 
