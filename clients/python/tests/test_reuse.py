@@ -83,7 +83,7 @@ class Reuse(unittest.TestCase):
     def test_a_python_without_memfd_create_isolates_calls_too(self):
         function, _ = isolated(lambda item, seen: seen.append(item) or seen, {"seen": []}, Definitions())
         with mock.patch.dict(vars(os)):
-            del os.memfd_create
+            vars(os).pop("memfd_create", None)
             self.assertEqual(list(map(function.open(), [1, 2])), [[1], [2]])
 
     def test_an_edit_reaches_a_module_that_only_the_worker_has_imported(self):

@@ -62,7 +62,7 @@ class Machine:
 
     def begin(self, script: str, log: str = "log") -> subprocess.Popen[bytes]:
         """Starts a script as this machine's user would, who has a home of their own and no secret."""
-        env = {"PATH": os.environ["PATH"], "HOME": str(self.folder), "PYTHONPATH": str(ROOT / "clients/python/src")}
+        env = {"PATH": os.environ["PATH"], "HOME": str(self.folder), "PYTHONPATH": os.environ["CLIENT_PATH"]}
         env |= {"RINGRIFT_P2P_DISK_CRITICAL_THRESHOLD": "100", "PYTHONDONTWRITEBYTECODE": "1"}
         command = ["nsenter", f"--net=/run/netns/{self.name}", "sh", "-ec", script]
         with (self.folder / log).open("wb") as file:

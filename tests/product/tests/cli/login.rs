@@ -12,6 +12,13 @@ use super::{json, one_agent, ringrift, text};
 
 type Variables<'a> = &'a [(&'a str, &'a str)];
 
+async fn python_path() -> String {
+    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scripts/python-path");
+    let output = Command::new(script).output().await.unwrap();
+    assert!(output.status.success(), "{output:?}");
+    String::from_utf8(output.stdout).unwrap().trim().to_owned()
+}
+
 /// A machine on which no agent runs.
 struct Laptop(tempfile::TempDir);
 
@@ -51,9 +58,8 @@ impl Laptop {
              client = pickle.loads(pickle.dumps(ringrift.Client({argument})))\n\
              print(json.dumps(client.run('mark').status()))"
         );
-        let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../clients/python/src");
         let mut python = Command::new("python3");
-        python.current_dir(source).args(["-B", "-c", &program]);
+        python.env("PYTHONPATH", python_path().await).args(["-B", "-c", &program]);
         let by_python = self.run(python, variables).await;
         let [one, other] = [&by_command, &by_python]
             .map(|output| output.status.success().then(|| json(output)["total"].to_string()));

@@ -31,7 +31,7 @@ def match(seats, step):
 "#;
 
 fn run(lab: &Lab, user: &str, commands: &str) -> Checked<String> {
-    lab.show(&format!("export PYTHONPATH=$PWD/clients/python/src KUBECONFIG=$STATE/{user}.conf; cd $STATE/project\n{commands}"))
+    lab.show(&format!("export PYTHONPATH=$(tests/scripts/python-path) KUBECONFIG=$STATE/{user}.conf; cd $STATE/project\n{commands}"))
 }
 
 fn is_refused(lab: &Lab, user: &str, command: &str, words: &str) -> Checked<()> {

@@ -72,7 +72,7 @@ pub(crate) fn pytorch_trains_in_an_automatic_pool(lab: &Lab) -> Checked<()> {
 
 pub(crate) fn the_openspiel_example_runs_and_is_changed(lab: &Lab) -> Checked<()> {
     let printed = lab.shell(&format!(
-        "PATH=$(tests/scripts/programs/openspiel-env)/bin:$PATH PYTHONPATH=$PWD/clients/python/src \
+        "PATH=$(tests/scripts/programs/openspiel-env)/bin:$PATH PYTHONPATH=$(tests/scripts/python-path) \
          kubectl ringrift training manifest examples/openspiel/loop.py --id zero --json \
          --image {PYTORCH}",
     ))?;
@@ -112,7 +112,7 @@ pub(crate) fn a_stream_is_paused_for_the_trainer_of_its_pod(lab: &Lab) -> Checke
     lab.cluster.add_gpus()?;
     let printed = lab.shell(&format!(
         "mkdir $STATE/turns; cp clients/python/tests/scripts/heap/stream.py tests/product/tests/e2e/turns.py $STATE/turns
-         PYTHONPATH=$PWD/clients/python/src kubectl ringrift training manifest $STATE/turns/turns.py --id turns --json --image {PYTORCH}"
+         PYTHONPATH=$(tests/scripts/python-path) kubectl ringrift training manifest $STATE/turns/turns.py --id turns --json --image {PYTORCH}"
     ))?;
     lab.apply("Training", "turns", &serde_json::from_str::<Value>(&printed)?["spec"])?;
     let is_over =
