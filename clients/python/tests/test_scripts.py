@@ -8,10 +8,10 @@ from pathlib import Path
 
 
 class Scripts(unittest.TestCase):
-    def passes(self, name: str) -> None:
+    def passes(self, name: str, python: str = sys.executable) -> None:
         script = Path(__file__).resolve().parent / "scripts" / name
         with tempfile.TemporaryDirectory() as elsewhere:
-            ended = subprocess.run([sys.executable, script], cwd=elsewhere, capture_output=True, text=True, timeout=300)
+            ended = subprocess.run([python, script], cwd=elsewhere, capture_output=True, text=True, timeout=300)
         self.assertEqual(ended.returncode, 0, ended.stderr)
 
     def test_ordinary_python(self) -> None:
@@ -22,3 +22,6 @@ class Scripts(unittest.TestCase):
 
     def test_isolated_calls(self) -> None:
         self.passes("isolated.py")
+
+    def test_python_3_15(self) -> None:
+        self.passes("modern.py", "python3.15")

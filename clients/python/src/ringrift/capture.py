@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import dis
 import functools
 import hashlib
 import sys
@@ -11,6 +10,7 @@ from collections.abc import Iterator
 from typing import Any, Callable, NamedTuple
 
 from . import closures
+from .deferred import global_names
 from .items import SHARED_BYTES_MIN, Hashed, Pickled
 from .pickling import DEFINITION_TYPES, Definitions, Pickler
 from .runner import apply
@@ -122,13 +122,3 @@ def variables_of(definition: Any) -> Iterator[tuple[Any, Any, Callable[[], Any]]
 
 def attributes_of(definition: type) -> list[str]:
     return [name for name in vars(definition) if not name.startswith("__")]
-
-
-@functools.lru_cache(maxsize=4096)
-def global_names(code: types.CodeType) -> frozenset[str]:
-    def walk(inner: types.CodeType) -> Iterator[str]:
-        yield from (step.argval for step in dis.get_instructions(inner) if step.opname == "LOAD_GLOBAL")
-        for constant in inner.co_consts:
-            yield from walk(constant) if isinstance(constant, types.CodeType) else ()
-
-    return frozenset(walk(code))

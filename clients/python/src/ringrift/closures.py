@@ -8,7 +8,9 @@ import sys
 import types
 from typing import Any
 
-ATTRIBUTES = ("__defaults__", "__kwdefaults__", "__dict__", "__annotations__", "__doc__", "__name__", "__qualname__")
+from .deferred import annotations_of
+
+ATTRIBUTES = ("__defaults__", "__kwdefaults__", "__dict__", "__doc__", "__name__", "__qualname__")
 Values = tuple[dict[int, Any], dict[str, Any]]
 
 
@@ -43,7 +45,9 @@ def values_of(function: types.FunctionType) -> Values:
         # A variable may be unbound.
         with contextlib.suppress(ValueError):
             cells[at] = cell.cell_contents
-    return cells, {name: value for name in ATTRIBUTES if (value := getattr(function, name))}
+    attributes = {name: getattr(function, name) for name in ATTRIBUTES}
+    attributes["__annotations__"] = annotations_of(function)
+    return cells, {name: value for name, value in attributes.items() if value}
 
 
 def fill(function: Any, values: Values) -> None:

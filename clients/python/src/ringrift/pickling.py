@@ -18,7 +18,7 @@ from typing import IO, Any, Callable, Optional, TypeVar
 
 import cloudpickle
 
-from . import closures
+from . import closures, deferred
 from .pickle_context import IS_FOR_CLUSTER
 
 
@@ -162,6 +162,8 @@ class Pickler(cloudpickle.CloudPickler):  # type: ignore[misc]
         if type(value) is weakref.WeakKeyDictionary:
             # `singledispatch` has one.
             return weakref.WeakKeyDictionary, (), None, None, iter(value.items())
+        if deferred.is_forward_reference(value):
+            return type(value), (value.__forward_arg__,)
         if not issubclass(type(value), DEFINITION_TYPES):
             return super().reducer_override(value)
         if self._blank and closures.has_values(value):
@@ -180,7 +182,20 @@ class Pickler(cloudpickle.CloudPickler):  # type: ignore[misc]
     def reduce_definition(self, value: Any) -> Any:
         if type(value) is Shared:
             return read_only, (value.value,)
+        if type(value) is types.FunctionType:
+            return self._reduce_function(value)
         return reduce_cached(value) if type(value) is CACHED_FUNCTION else super().reducer_override(value)
+
+    def _reduce_function(self, function: types.FunctionType) -> Any:
+        try:
+            reduced = super().reducer_override(function)
+        except Exception:
+            # cloudpickle evaluates the annotations of a function that cannot be imported. Other errors occur again.
+            function = deferred.with_annotations(function)
+            reduced = super().reducer_override(function)
+        if reduced is not NotImplemented and deferred.resolve_imports(function):
+            return super().reducer_override(function)
+        return reduced
 
 
 class Unpickler(pickle.Unpickler):

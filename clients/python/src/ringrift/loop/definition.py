@@ -8,6 +8,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, Callable, TypeVar, overload
 
+from ..deferred import signature_of
 from ..problem import invalid
 from .settings import is_record
 
@@ -72,7 +73,7 @@ class Role:
             advice = "; a player that yields its shards needs @loop.stream" if self.name == "play" else ""
             raise invalid(self.name, f"must be a plain function, without `async` or `yield`{advice}")
         try:
-            inspect.signature(function).bind(*parameters)
+            signature_of(function).bind(*parameters)
         except TypeError:
             raise invalid(self.name, f"must be a function of ({', '.join(parameters)})") from None
 
