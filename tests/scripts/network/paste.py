@@ -11,6 +11,7 @@ from pathlib import Path
 from machines import ROOT, blocks, firewall, network, shell, wait_for
 
 HEAD = "203.0.113.1"
+LIBRARIES = ROOT / "packaging/image/libraries"
 TUTORIAL = "docs/tutorials/rented.md"
 TOOLS = ["sh", "curl", "cat", "chmod", "id", "mkdir", "mv", "rm", "sleep", "uname"]
 BEHIND_NAT = [f"ip daddr {HEAD} tcp dport 8770 accept", "ct state new drop"]
@@ -21,10 +22,11 @@ def empty(machine):
     """Makes a root directory with a shell and curl. The programs under test are not static, and get their libraries."""
     root = machine.folder / "root"
     tools = [shutil.which(tool) for tool in TOOLS]
-    needed = subprocess.check_output(["ldd", *tools, shutil.which("ringrift-agent")], text=True)
-    for library in set(re.findall(r"(/\S+) \(0x", needed)):
-        (root / library[1:]).parent.mkdir(parents=True, exist_ok=True)
-        shutil.copy(library, root / library[1:])
+    needed = subprocess.check_output([LIBRARIES, *tools, shutil.which("ringrift-agent")], text=True)
+    for line in needed.splitlines():
+        path, library = line.split("=", 1)
+        (root / path[1:]).parent.mkdir(parents=True, exist_ok=True)
+        shutil.copy(library, root / path[1:])
     for directory in ["bin", "dev", "etc", "proc", "root", "sys", "tmp"]:
         (root / directory).mkdir()
     for tool in tools:
