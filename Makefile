@@ -179,6 +179,7 @@ crds: ## write the custom resources' YAML from their Rust types, and the chart's
 tools: ## what the tests need and this machine lacks; the cache is outside of the repository
 	@tests/scripts/packages stockfish containerd runc containernetworking-plugins iproute2 nftables openssl curl prometheus python3 skopeo
 	@tests/scripts/debian-package docker-registry >/dev/null
+	@tests/scripts/python-path >/dev/null
 	@tests/scripts/cluster/build-kubernetes >/dev/null
 	@tests/scripts/cargo-tool cargo-deny --version >/dev/null
 

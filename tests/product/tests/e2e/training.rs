@@ -72,7 +72,7 @@ pub(crate) fn pytorch_trains_in_an_automatic_pool(lab: &Lab) -> Checked<()> {
 
 pub(crate) fn the_openspiel_example_runs_and_is_changed(lab: &Lab) -> Checked<()> {
     let printed = lab.shell(&format!(
-        "PATH=$(tests/scripts/programs/openspiel-env)/bin:$PATH PYTHONPATH=$(tests/scripts/python-path) \
+        "PYTHONPATH=$(tests/scripts/python-path) PATH=$(tests/scripts/programs/openspiel-env)/bin:$PATH \
          kubectl ringrift training manifest examples/openspiel/loop.py --id zero --json \
          --image {PYTORCH}",
     ))?;
