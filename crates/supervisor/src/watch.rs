@@ -21,6 +21,8 @@ const LOOK_INTERVAL: Duration = Duration::from_millis(250);
 const PAUSES_PER_LOOK: u32 = 50;
 /// Beside a fork bomb a look can take seconds, and just then the next one must come soon.
 const PAUSE_MAX: Duration = Duration::from_secs(2);
+/// The peak may be too low by this part. Otherwise a small wrapper around a large program would force the slow, exact sum.
+const PEAK_TOLERANCE_PART: u64 = 50;
 /// The kernel ends processes with a high value first when the machine has no memory left. Agents have 0.
 const OOM_SCORE: i32 = 500;
 const OOM_SCORE_FILE: &str = "/proc/self/oom_score_adj";
@@ -79,17 +81,26 @@ impl Watch {
             });
         }
         // Processes share memory after a fork, so these sums can be too high. The exact one takes the kernel longer.
-        let (private, shared) = processes
-            .iter()
-            .map(|process| resident(*process))
-            .fold((0, 0), |sums, it| (sums.0 + it.0, sums.1 + it.1));
-        self.peak = self.peak.max(private);
+        let sizes = Vec::from_iter(processes.iter().map(|process| resident(*process)));
+        let private: u64 = sizes.iter().map(|(private, _shared)| private).sum();
+        let shared: u64 = sizes.iter().map(|(_private, shared)| shared).sum();
+        // The largest process is a lower bound, and the exact figure if it is the only one.
+        let largest = sizes.iter().map(|(private, _shared)| *private).max().unwrap_or(0);
+        self.peak = self.peak.max(largest);
         let limit = self.reserved.memory.unwrap_or(u64::MAX);
-        if private <= limit && shared == 0 {
+        let tolerated = self.peak.saturating_add(self.peak / PEAK_TOLERANCE_PART);
+        if private <= tolerated.min(limit) && shared == 0 {
             return None;
         }
         let used = processes.iter().map(|process| proportional(*process)).sum();
-        self.peak = self.peak.max(used);
+        // A process that has ended meanwhile left its share to those that were read after it.
+        let is_exact = processes
+            .iter()
+            .zip(&sizes)
+            .all(|(process, (private, _shared))| *private == 0 || resident(*process).0 > 0);
+        if is_exact || used > limit {
+            self.peak = self.peak.max(used);
+        }
         (used > limit).then_some(End::Memory { used })
     }
 }

@@ -89,7 +89,7 @@ pub struct UsageQuery {
 pub struct AttemptUsage {
     /// CPU time.
     pub cpu_seconds: f64,
-    /// Peak memory, sampled four times a second. Memory that processes share counts for each of them.
+    /// Peak memory, sampled four times a second. Memory that processes share counts once.
     pub peak_memory_bytes: u64,
     /// Output that it printed, also what was not kept.
     pub output_bytes: u64,

@@ -93,6 +93,15 @@ async fn a_program_can_run_as_another_user() {
 }
 
 #[tokio::test]
+async fn pages_that_forks_share_count_once_in_the_peak() {
+    let bench = Bench::new();
+    let script = "python3 -c 'import os, time\nb = b\"x\" * (80 << 20)\n\
+                  os.fork(), os.fork()\ntime.sleep(3)'";
+    let peak = to_the_end(&bench.shell(script)).await.usage().unwrap().memory;
+    assert!((80 << 20..120 << 20).contains(&peak), "{peak}");
+}
+
+#[tokio::test]
 async fn a_task_reports_its_own_use_of_the_machine() {
     let bench = Bench::new();
     let script = "python3 -c 'import time\nb = b\"x\" * (80 << 20)\nwhile time.process_time() < 0.6: pass\n\
