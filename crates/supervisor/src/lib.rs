@@ -41,6 +41,7 @@
 //! that is an `Option`: an earlier reader leaves it out, and a later one takes it as `None` where it is missing.
 
 pub mod checkpoint;
+pub mod peers;
 
 use std::collections::BTreeMap;
 use std::fs::File;

@@ -33,6 +33,7 @@ pub(crate) mod reuse;
 mod shared_memory;
 mod successor;
 mod supervisor;
+mod torchrun;
 mod trash;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -4,6 +4,8 @@ use ringrift_spec::limits;
 use ringrift_supervisor::{TAIL_BYTES, Tail, Usage};
 use ringrift_wire::ansi;
 
+use super::torchrun;
+
 const _: () = assert!(
     TAIL_BYTES == limits::RESULT_BYTES_MAX + 2,
     "the longest result fits, and one byte more shows"
@@ -55,6 +57,7 @@ impl Captured {
         let stderr_is_empty = self.stderr.bytes.trim_ascii().is_empty();
         let stream = if stderr_is_empty { &self.stdout } else { &self.stderr };
         let text = plain_text(stream);
+        let text = torchrun::cause(&text).unwrap_or(text);
         let text = text.trim_ascii_end();
         let skipped = text.lines().count().saturating_sub(lines);
         let last_steps = text
