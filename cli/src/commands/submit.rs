@@ -210,7 +210,8 @@ async fn with_flags(
     *asked = args.resources.over(*asked);
     let run_id = args.run_id.clone().or(file.run_id).unwrap_or_else(|| fresh_id("run"));
     if args.interruption != Interruption::default() && !matches!(file.spec, RunSpec::Job(_)) {
-        let text = "--on-disconnect and --grace are for Jobs and for `ringrift training start`";
+        let text =
+            "--on-disconnect, --grace and --sigterm are for Jobs and for `ringrift training start`";
         return Err(Failure::usage(text.to_owned()));
     }
     let fields = match &mut file.spec {
@@ -221,7 +222,11 @@ async fn with_flags(
         }
         RunSpec::Job(job) => {
             refuse_openings(&args.openings)?;
-            args.interruption.put_into(&mut job.on_disconnect, &mut job.grace_seconds);
+            args.interruption.put_into(
+                &mut job.on_disconnect,
+                &mut job.grace_seconds,
+                &mut job.sigterm,
+            );
             job.into()
         }
         RunSpec::Training(_) | RunSpec::Optimization(_) => {
@@ -457,6 +462,7 @@ fn job(args: &SubmitFlags) -> Result<JobSpec, Failure> {
         output: Vec::new(),
         on_disconnect: args.interruption.on_disconnect,
         grace_seconds: args.interruption.grace_seconds,
+        sigterm: args.interruption.sigterm,
         each: Vec::new(),
         each_blobs: Vec::new(),
         argv: args.argv.clone(),

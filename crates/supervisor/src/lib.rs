@@ -90,7 +90,7 @@ pub enum Order {
     Start(Box<Program>),
     /// Kill the program and its processes at this time since boot, not at the one that was said before.
     KeepUntil(Duration),
-    /// Send the program's process group SIGTERM. The next agent need not hear of it any more.
+    /// Send the program SIGTERM. The next agent need not hear of it any more.
     AskToEnd,
     /// Kill the program and its processes. The next agent need not hear of it any more.
     Kill,
@@ -123,6 +123,8 @@ pub struct Program {
     pub reserved: Reservation,
     /// The user that it runs as; `None` for the agent's.
     pub user: Option<TaskUser>,
+    /// Whether the rest of its process group gets SIGTERM only when it has exited.
+    pub signals_main_first: bool,
     /// Its first task.
     pub task: Task,
 }

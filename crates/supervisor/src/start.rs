@@ -73,7 +73,7 @@ pub(crate) fn start(program: Program, settings: &mut ProcessSettings) -> io::Res
         .process_group(0)
         .spawn()
         .map_err(|error| explained(error, &command, &program))?;
-    let tree = ProcessTree::new(&child);
+    let tree = ProcessTree::new(&child, program.signals_main_first);
     let Task {
         input,
         reply,

@@ -14,7 +14,8 @@ pub(crate) struct ProcessTree {
     group: Pid,
     /// How the program itself ended.
     status: Option<WaitStatus>,
-    /// Whether its group has got SIGTERM.
+    signals_main_first: bool,
+    /// Whether it has got SIGTERM.
     is_in_grace: bool,
     is_ending: bool,
     is_late: bool,
@@ -27,11 +28,12 @@ pub(crate) struct ProcessTree {
 
 impl ProcessTree {
     /// The program leads a process group of its own.
-    pub(crate) fn new(program: &Child) -> Self {
+    pub(crate) fn new(program: &Child, signals_main_first: bool) -> Self {
         let group = Pid::from_child(program);
         Self {
             group,
             status: None,
+            signals_main_first,
             is_in_grace: false,
             is_ending: false,
             is_late: false,
@@ -86,10 +88,14 @@ impl ProcessTree {
         self.is_ending
     }
 
-    /// Sends SIGTERM to the process group. The whole group gets the grace: a shell around the real program dies at once.
+    /// Sends SIGTERM. The whole group gets the grace: a shell around the real program dies at once.
     pub(crate) fn terminate(&mut self) {
         self.is_in_grace = true;
-        self.signal_group(Signal::TERM);
+        if self.signals_main_first && self.status.is_none() {
+            let _gone = rustix::process::kill_process(self.group, Signal::TERM);
+        } else {
+            self.signal_group(Signal::TERM);
+        }
         self.set_paused(false);
     }
 
@@ -147,6 +153,9 @@ impl ProcessTree {
                 Ok(Some((pid, status))) if pid == self.group => {
                     self.status = Some(status);
                     self.has_ended_by_itself = !self.is_ending && !self.is_in_grace;
+                    if self.is_in_grace && self.signals_main_first {
+                        self.signal_group(Signal::TERM);
+                    }
                     if self.is_in_grace || self.is_terminated() {
                         continue;
                     }

@@ -8,6 +8,7 @@ use ringrift_spec::program::failure::FailureKind;
 use ringrift_spec::program::process;
 pub use ringrift_spec::program::process::OnDisconnect as Disconnect;
 use ringrift_spec::program::process::OnDisconnect;
+pub use ringrift_spec::program::process::Sigterm;
 use ringrift_spec::program::workspace::Workspace;
 use ringrift_spec::run::program::Program;
 use ringrift_spec::texts;
@@ -42,6 +43,9 @@ pub struct ProcessSpec {
     /// Seconds between SIGTERM and SIGKILL; `None` for the default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub grace_seconds: Option<u64>,
+    /// The processes that get SIGTERM first.
+    #[serde(default, skip_serializing_if = "Sigterm::is_all")]
+    pub sigterm: Sigterm,
     /// Makes the program a persistent one: it gets this value as a line of JSON, replies with a line, and stays for
     /// the next item with the same program, variables and folder.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -238,13 +238,16 @@ impl Holding {
 
 #[cfg(test)]
 mod tests {
-    use ringrift_spec::program::process::OnDisconnect;
+    use ringrift_spec::program::process::{OnDisconnect, Sigterm};
 
     use super::*;
 
     const SECOND: Duration = Duration::from_secs(1);
-    const PLAIN: Interruption =
-        Interruption { on_disconnect: OnDisconnect::Stop, grace_seconds: None };
+    const PLAIN: Interruption = Interruption {
+        on_disconnect: OnDisconnect::Stop,
+        grace_seconds: None,
+        sigterm: Sigterm::All,
+    };
 
     #[test]
     fn a_task_survives_twenty_seconds_without_contact_or_an_hour_if_it_continues() {

@@ -209,6 +209,7 @@ impl Attempt {
                 memory: (self.memory_mib > 0).then(|| u64::from(self.memory_mib) << 20),
             },
             user: self.user.clone(),
+            signals_main_first: !self.interruption.sigterm.is_all(),
             task: self.task(deadline),
         }
     }

@@ -1,4 +1,6 @@
-//! SIGTERM from outside, to the program and its supervisor.
+//! SIGTERM from the agent, and from outside to the program and its supervisor.
+
+use ringrift_wire::process::Sigterm;
 
 use super::*;
 
@@ -60,4 +62,22 @@ async fn a_signal_for_the_program_alone_is_a_failure_and_leaves_no_process() {
     let finished = to_the_end(&bench.shell("sleep 600 & echo $! > $OUTSIDE/pids; kill $$")).await;
     assert_eq!(finished.ending, Ending::Signalled { signal: 15 });
     assert!(!is_there(bench.pids(1).await[0]));
+}
+
+#[tokio::test]
+async fn the_other_processes_can_get_sigterm_after_the_main_one() {
+    let script = r#"
+        (trap 'echo worker >> $OUTSIDE/order; exit' TERM; echo $$ >> $OUTSIDE/pids; sleep 600 & wait) &
+        trap 'sleep 1; echo main >> $OUTSIDE/order; exit' TERM; echo $$ >> $OUTSIDE/pids; wait"#;
+    for (sigterm, order) in [(Sigterm::All, "worker\nmain\n"), (Sigterm::Main, "main\nworker\n")] {
+        let bench = Bench::new();
+        let mut attempt = bench.shell(script);
+        attempt.interruption.sigterm = sigterm;
+        let stop = async {
+            bench.pids(2).await;
+            TIMEOUT
+        };
+        assert_eq!(run(&attempt, never(), stop).await.ending, Ending::Stopped);
+        assert_eq!(lines(&bench.at("order")).concat(), order);
+    }
 }

@@ -90,7 +90,11 @@ impl SpecFlags {
         path: &Path,
     ) -> Result<(), Failure> {
         spec.generations = self.generations.unwrap_or(spec.generations);
-        self.interruption.put_into(&mut spec.on_disconnect, &mut spec.grace_seconds);
+        self.interruption.put_into(
+            &mut spec.on_disconnect,
+            &mut spec.grace_seconds,
+            &mut spec.sigterm,
+        );
         self.program.apply_to_training(client, spec, path).await
     }
 

@@ -54,6 +54,7 @@ class JobOptions(TypedDict, total=False):
     output: Union[str, Sequence[str], None]
     on_disconnect: Optional[Literal["stop", "continue"]]
     grace: Optional[float]
+    sigterm: Optional[Literal["all", "main"]]
     env: Optional[Mapping[str, str]]
     timeout: Optional[float]
     attempts: int
@@ -180,6 +181,7 @@ class Client:
         labels: Optional[Mapping[str, str]] = None,
         on_disconnect: Optional[Literal["stop", "continue"]] = None,
         grace: Optional[float] = None,
+        sigterm: Optional[Literal["all", "main"]] = None,
         persistent: bool = False,
         max_gpu_hours: Optional[float] = None,
         max_cost: Optional[float] = None,
@@ -213,6 +215,7 @@ class Client:
         - `labels`: labels that a node must have.
         - `on_disconnect`: with `continue`, a task keeps running while its node cannot reach a leader.
         - `grace`: seconds between SIGTERM and SIGKILL when a task is stopped.
+        - `sigterm`: with `main`, the other processes of a task get SIGTERM only when its main process has exited.
         - `persistent`: the program stays, and takes one task after the other as lines of JSON.
         - `max_gpu_hours`, `max_cost`: the run pauses at these limits, until `Run.set_budget` raises them.
         """
@@ -227,6 +230,7 @@ class Client:
             env=with_activated(env, os.environ) if upload is None else env,
             on_disconnect=on_disconnect,
             grace_seconds=None if grace is None else math.ceil(grace),
+            sigterm=sigterm,
             timeout_seconds=None if timeout is None else max(1, math.ceil(timeout)),
             max_attempts=attempts,
             retry_on=failures_of(retry_on) or None,

@@ -264,6 +264,7 @@ fn new_fields_of_a_program_need_format_10_and_a_snapshot_is_an_input() {
         ("output", json!(["plots"]), 10),
         ("on_disconnect", json!("continue"), 10),
         ("grace", json!(0), 10),
+        ("sigterm", json!("main"), 12),
     ] {
         let stored = json!({ "Job": {
             "task": { "argv": ["x"], "env": {}, field: value }, "needs": crate::queue::item::Needs::default(),

@@ -13,7 +13,7 @@ use crate::parsers::Parsers;
 use crate::program::failure::FailureKind;
 use crate::program::http::workspace;
 use crate::program::placeholder::Braces;
-use crate::program::process::OnDisconnect;
+use crate::program::process::{OnDisconnect, Sigterm};
 use crate::resources::http::{Resources, asks_for_nothing, demand};
 use crate::resources::stored::Needs;
 use crate::time::Span;
@@ -48,6 +48,9 @@ pub struct JobSpec {
     /// Seconds between SIGTERM and SIGKILL, at most 3,600. For evictions the default is 30.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub grace_seconds: Option<u64>,
+    /// With `main`, only the main process gets SIGTERM, and the others get it when that has exited. The default is `all`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sigterm: Option<Sigterm>,
     /// Parameters: one task for each entry. With `{"lr": 0.1}` the text `{lr}` in `argv` and `env` becomes `0.1`
     /// for that task, and its result has the field `lr`.
     #[serde(default, skip_serializing_if = "Vec::is_empty", deserialize_with = "texts::rows")]
@@ -142,6 +145,7 @@ pub fn job_with(
         output,
         on_disconnect,
         grace_seconds,
+        sigterm,
         each: _,
         each_blobs: _,
         completions,
@@ -176,6 +180,7 @@ pub fn job_with(
             retry_on,
             on_disconnect: on_disconnect.unwrap_or_default(),
             grace: grace_seconds.map(Span::seconds),
+            sigterm: sigterm.unwrap_or_default(),
         },
         parallelism,
         attempts_max: max_attempts,

@@ -185,7 +185,7 @@ impl JobSpec {
         } = self;
         target.needs_controller("template.image", image.is_some())?;
         let Workspace { working_dir, upload, setup, output } = workspace;
-        let (on_disconnect, grace_seconds) = interruption.into_http();
+        let (on_disconnect, grace_seconds, sigterm) = interruption.into_http();
         let (priority, resources) = control.into_http(target)?;
         let cell = |(name, value): (String, Value)| (name, ExactJson::of(&value).text());
         Ok(http::JobSpec {
@@ -197,6 +197,7 @@ impl JobSpec {
             output,
             on_disconnect,
             grace_seconds,
+            sigterm,
             each: each.into_iter().map(|row| row.into_iter().map(cell).collect()).collect(),
             each_blobs: convert_list("template.eachBlobs", each_blobs, |digest| {
                 digest.parse().map_err(|problem: String| ManifestError::new("", problem))
@@ -228,6 +229,7 @@ impl JobSpec {
             output,
             on_disconnect,
             grace_seconds,
+            sigterm,
             each,
             each_blobs,
             completions,
@@ -260,7 +262,7 @@ impl JobSpec {
             max_failures,
             task_timeout_seconds: timeout_seconds,
             placement: (!labels.is_empty()).then_some(Placement { node_labels: labels }),
-            interruption: Interruption::new(on_disconnect, grace_seconds),
+            interruption: Interruption::new(on_disconnect, grace_seconds, sigterm),
             control: Control::new(queue, priority, resources),
         }
     }

@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use crate::format::{FORMAT_10, FORMAT_WITH_TASKS, newest, since};
+use crate::format::{FORMAT_10, FORMAT_12, FORMAT_WITH_TASKS, newest, since};
 use crate::job::blobs::StoredRows;
 use crate::job::parameters::Parameters;
 use crate::program::failure::FailureKind;
-use crate::program::process::OnDisconnect;
+use crate::program::process::{OnDisconnect, Sigterm};
 use crate::program::workspace::Workspace;
 use crate::resources::stored::Needs;
 use crate::time::Span;
@@ -66,6 +66,9 @@ pub struct Task {
     /// Time between SIGTERM and SIGKILL; `None` for the default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub grace: Option<Span>,
+    /// The processes that get SIGTERM first.
+    #[serde(default, skip_serializing_if = "Sigterm::is_all")]
+    pub sigterm: Sigterm,
 }
 
 impl JobSpec {
@@ -92,8 +95,17 @@ impl JobSpec {
 impl Task {
     fn format(&self) -> u16 {
         use FailureKind::{Exit, Memory, Signal, Start, Timeout};
-        let Self { argv: _, env: _, workspace, each, persistent, retry_on, on_disconnect, grace } =
-            self;
+        let Self {
+            argv: _,
+            env: _,
+            workspace,
+            each,
+            persistent,
+            retry_on,
+            on_disconnect,
+            grace,
+            sigterm,
+        } = self;
         let Parameters { names: _, rows, braces, stored } = each;
         newest([
             workspace.format(),
@@ -108,6 +120,7 @@ impl Task {
             since(FORMAT_WITH_TASKS, !rows.is_empty() || *persistent),
             stored.as_deref().map_or(1, |StoredRows { blobs: _, references: _ }| FORMAT_10),
             since(FORMAT_10, grace.is_some()),
+            since(FORMAT_12, !sigterm.is_all()),
         ])
     }
 }

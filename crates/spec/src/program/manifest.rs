@@ -58,6 +58,19 @@ pub struct Interruption {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 3_600))]
     pub grace_seconds: Option<u32>,
+    /// With `Main`, only the main process gets SIGTERM, and the others get it when that has exited.
+    /// The default is `All`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(transform = without_null)]
+    pub sigterm: Option<Sigterm>,
+}
+
+/// The processes of a task that get SIGTERM when it must end.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[expect(missing_docs, reason = "a doc comment would split the schema's enum in a oneOf")]
+pub enum Sigterm {
+    All,
+    Main,
 }
 
 /// The fate of a task whose pod cannot reach a leader.
@@ -136,20 +149,34 @@ impl EnvVar {
 }
 
 impl Interruption {
-    pub(crate) fn new(on_disconnect: Option<process::OnDisconnect>, grace: Option<u64>) -> Self {
+    pub(crate) fn new(
+        on_disconnect: Option<process::OnDisconnect>,
+        grace: Option<u64>,
+        sigterm: Option<process::Sigterm>,
+    ) -> Self {
         let on_disconnect = on_disconnect.map(|it| match it {
             process::OnDisconnect::Stop => OnDisconnect::Stop,
             process::OnDisconnect::Continue => OnDisconnect::Continue,
         });
-        Self { on_disconnect, grace_seconds: grace.map(saturated) }
+        let sigterm = sigterm.map(|sigterm| match sigterm {
+            process::Sigterm::All => Sigterm::All,
+            process::Sigterm::Main => Sigterm::Main,
+        });
+        Self { on_disconnect, grace_seconds: grace.map(saturated), sigterm }
     }
 
-    pub(crate) fn into_http(self) -> (Option<process::OnDisconnect>, Option<u64>) {
-        let Self { on_disconnect, grace_seconds } = self;
+    pub(crate) fn into_http(
+        self,
+    ) -> (Option<process::OnDisconnect>, Option<u64>, Option<process::Sigterm>) {
+        let Self { on_disconnect, grace_seconds, sigterm } = self;
         let on_disconnect = on_disconnect.map(|it| match it {
             OnDisconnect::Stop => process::OnDisconnect::Stop,
             OnDisconnect::Continue => process::OnDisconnect::Continue,
         });
-        (on_disconnect, grace_seconds.map(u64::from))
+        let sigterm = sigterm.map(|sigterm| match sigterm {
+            Sigterm::All => process::Sigterm::All,
+            Sigterm::Main => process::Sigterm::Main,
+        });
+        (on_disconnect, grace_seconds.map(u64::from), sigterm)
     }
 }

@@ -41,6 +41,25 @@ impl OnDisconnect {
     }
 }
 
+/// The processes of a task that get SIGTERM when it must end.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum Sigterm {
+    /// Its whole process group.
+    #[default]
+    All,
+    /// Its main process, and the others when that has exited. The workers of a data loader thus outlast a last save.
+    Main,
+}
+
+impl Sigterm {
+    /// Whether it is the default.
+    #[must_use]
+    pub const fn is_all(&self) -> bool {
+        matches!(self, Self::All)
+    }
+}
+
 /// Whether a secret can have this name. It is the name of a file, so it must not lead to another folder.
 #[must_use]
 pub fn is_name_of_secret(name: &str) -> bool {

@@ -73,8 +73,17 @@ fn job(spec: &JobSpec) -> Checked {
         failures_max: _,
         task_deadline,
     } = spec;
-    let Task { argv, env, workspace, each, persistent, retry_on, on_disconnect: _, grace: _ } =
-        task;
+    let Task {
+        argv,
+        env,
+        workspace,
+        each,
+        persistent,
+        retry_on,
+        on_disconnect: _,
+        grace: _,
+        sigterm: _,
+    } = task;
     process::command("argv", argv)?;
     spec.program().check("")?;
     if *persistent {

@@ -12,7 +12,7 @@ use utoipa::ToSchema;
 use crate::engine_options::EngineOptions;
 use crate::gauntlet::http::Stop;
 use crate::play::http::{Limit, Play};
-use crate::program::process::OnDisconnect;
+use crate::program::process::{OnDisconnect, Sigterm};
 use crate::resources::http::Resources;
 use crate::training::gate::MODEL;
 pub use crate::training::league::League;
@@ -71,6 +71,9 @@ pub struct TrainingSpec {
     /// Seconds between SIGTERM and SIGKILL, at most 3,600. For evictions the default is 30.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub grace_seconds: Option<u64>,
+    /// With `main`, only the main process gets SIGTERM, and the others get it when that has exited. The default is `all`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sigterm: Option<Sigterm>,
     /// The first model.
     pub initial: InitialModel,
     /// The size of a generation.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use ringrift_spec::limits;
-use ringrift_spec::program::process::OnDisconnect;
+use ringrift_spec::program::process::{OnDisconnect, Sigterm};
 use ringrift_wire::exact::ExactJson;
 use serde::{Deserialize, Serialize};
 
@@ -18,6 +18,8 @@ pub struct Interruption {
     pub on_disconnect: OnDisconnect,
     /// Seconds between SIGTERM and SIGKILL; `None` for the default of the cause.
     pub grace_seconds: Option<u64>,
+    /// The processes that get SIGTERM first.
+    pub sigterm: Sigterm,
 }
 
 impl Interruption {

@@ -71,6 +71,7 @@ impl Runners {
                 retry_on,
                 on_disconnect,
                 grace_seconds,
+                sigterm,
                 ..
             },
             stdin,
@@ -100,7 +101,7 @@ impl Runners {
             begun: now,
             scratch: cwd.is_none().then(|| self.spool.attempt_directory(work_id, token)),
             is_persistent: reply.is_some(),
-            interruption: Interruption { on_disconnect, grace_seconds },
+            interruption: Interruption { on_disconnect, grace_seconds, sigterm },
             retry_on,
             secrets: secrets::names(&env),
             files: None,

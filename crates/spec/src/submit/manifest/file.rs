@@ -12,7 +12,7 @@ use serde_json::{Map, Value};
 use crate::manifest::{Converted, ManifestError, convert_list, inside};
 
 /// The fields whose words a file may write in any case.
-const ANY_CASE: [&str; 5] = ["method", "model", "onDisconnect", "order", "variant"];
+const ANY_CASE: [&str; 6] = ["method", "model", "onDisconnect", "order", "sigterm", "variant"];
 
 pub(super) fn schema<T: JsonSchema>() -> Value {
     let settings = SchemaSettings::openapi3().with(|it| it.inline_subschemas = true);

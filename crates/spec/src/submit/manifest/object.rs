@@ -119,7 +119,7 @@ mod tests {
         let job = json!({
             "argv": ["train", "{lr}"], "env": { "A": "007" }, "each": [{ "lr": "3.10" }],
             "upload": "digest", "setup": "make", "output": ["plots"], "persistent": true,
-            "on_disconnect": "continue", "grace_seconds": 0, "labels": { "zone": "a" },
+            "on_disconnect": "continue", "grace_seconds": 0, "sigterm": "main", "labels": { "zone": "a" },
             "resources": { "cpu": 2, "gpus": 0.25, "memory_mib": 64 }, "max_failures": 0,
         });
         let job: JobSpec = serde_json::from_str(&job.to_string()).unwrap();

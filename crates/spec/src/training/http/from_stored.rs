@@ -79,6 +79,7 @@ pub fn spec(spec: &TrainingSpec) -> http::TrainingSpec {
         on_disconnect: (shared.on_disconnect == OnDisconnect::Continue)
             .then_some(OnDisconnect::Continue),
         grace_seconds: shared.grace.map(whole_seconds),
+        sigterm: Some(shared.sigterm).filter(|sigterm| !sigterm.is_all()),
         initial: initial(spec),
         generation: http::GenerationSize {
             games,

@@ -30,6 +30,7 @@ impl TrainingSpec {
             output,
             on_disconnect,
             grace_seconds,
+            sigterm,
             initial,
             generation: http::GenerationSize { games, games_per_shard },
             play,
@@ -87,7 +88,7 @@ impl TrainingSpec {
             candidate_state,
             archive: archive.then_some(true),
             share_gpus: share_gpus.then_some(true),
-            interruption: Interruption::new(on_disconnect, grace_seconds),
+            interruption: Interruption::new(on_disconnect, grace_seconds, sigterm),
             delete_champion: None,
             control,
         }

@@ -61,7 +61,7 @@ impl TrainingSpec {
         let (priority, resources) = control.into_http(target)?;
         let needs =
             &Needs { resources, labels: placement.map(|it| it.node_labels).unwrap_or_default() };
-        let (on_disconnect, grace_seconds) = interruption.into_http();
+        let (on_disconnect, grace_seconds, sigterm) = interruption.into_http();
         let when = when.filter(|it| *it != When::default()).map(When::into_http);
         let prepare = prepare.map(|prepare| prepare.into_http(needs, target));
         let gate = gate.map(|it| it.into_http(priority, needs));
@@ -84,6 +84,7 @@ impl TrainingSpec {
             output,
             on_disconnect,
             grace_seconds,
+            sigterm,
             initial: initial.into_http(needs).map_err(inside("initial"))?,
             generation: http::GenerationSize { games, games_per_shard },
             play: play.into_http(needs).map_err(inside("play"))?,
