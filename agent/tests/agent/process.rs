@@ -201,8 +201,7 @@ async fn a_program_that_this_node_has_no_room_for_is_told_apart() {
 async fn the_next_program_under_a_supervisor_finds_nothing_of_the_one_before() {
     let bench = Bench::new();
     // Its open files, its surroundings, and the processes beside it, itself among them.
-    let look =
-        "ls /proc/$$/fd; env; pwd; umask; ulimit -n; wc -w < /proc/$PPID/task/$PPID/children";
+    let look = "ls /proc/$$/fd; env -u RINGRIFT_FREE_PORT; pwd; umask; ulimit -n; wc -w < /proc/$PPID/task/$PPID/children";
     let found = to_the_end(&bench.shell(look)).await.result().rounded();
     let supervisor = bench.supervisor().await;
     let leaves = "exec 7< /; export LEFT=1; cd /; umask 0; ulimit -n 50; setsid sleep 600 & exit 0";
@@ -248,7 +247,10 @@ async fn a_program_gets_its_input_directory_and_environment_and_nothing_else() {
 
     let env = BTreeMap::from([("ONLY".to_owned(), "this".to_owned())]).into();
     let shown = to_the_end(&Attempt { env, ..bench.attempt(&["/usr/bin/env"]) }).await;
-    assert_eq!(shown.result().rounded()["output_tail"], "ONLY=this\n");
+    let shown = shown.result().rounded();
+    let variables = shown["output_tail"].as_str().unwrap();
+    let port = variables.strip_prefix("ONLY=this\nRINGRIFT_FREE_PORT=").expect(variables);
+    assert!(port.trim().parse::<u16>().is_ok(), "{variables}");
 }
 
 #[tokio::test]

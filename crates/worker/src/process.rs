@@ -28,6 +28,7 @@ mod idle;
 mod interruption;
 pub(crate) mod object;
 mod pod_memory;
+mod ports;
 mod reply;
 pub(crate) mod reuse;
 mod shared_memory;
@@ -70,6 +71,7 @@ use ringrift_wire::exact::ExactJson;
 use ringrift_wire::work::CUT;
 use serde_json::json;
 pub use successor::{Returned, Successor};
+use supervisor::Supervisor;
 pub use supervisor::Supervisors;
 pub use trash::Trash;
 
@@ -189,8 +191,12 @@ impl Attempt {
         (left / 2).min(KILL_WAIT_MAX)
     }
 
-    fn program(&self, deadline: Duration, checkpoint: Option<&CheckpointDir>) -> Program {
+    fn program(&self, deadline: Duration, supervisor: &Supervisor) -> Program {
         let mut env = BTreeMap::clone(&self.env);
+        if let Some(port) = &supervisor.port {
+            env.insert(ports::VARIABLE.to_owned(), port.number.to_string());
+        }
+        let checkpoint = supervisor.checkpoint.as_deref();
         let name = ringrift_supervisor::checkpoint::VARIABLE;
         env.extend(checkpoint.map(|it| (name.to_owned(), it.path.to_string_lossy().into_owned())));
         if let Some(directory) = checkpoint.filter(|_| self.streams()) {
@@ -287,10 +293,9 @@ pub async fn run(
         }
     }
     match prepare(attempt).await {
-        Ok(child) => {
-            let order =
-                Order::Start(attempt.program(deadline.at(), child.checkpoint().as_deref()).into());
-            begin(attempt, child, order, deadline, stop).await
+        Ok(supervisor) => {
+            let order = Order::Start(attempt.program(deadline.at(), &supervisor).into());
+            begin(attempt, Child::new(supervisor, attempt), order, deadline, stop).await
         }
         Err(cause) => {
             clear(attempt).await;
@@ -341,7 +346,7 @@ async fn clear(attempt: &Attempt) {
 }
 
 /// An error is a fault of the node, not of the item.
-async fn prepare(attempt: &Attempt) -> Result<Child, String> {
+async fn prepare(attempt: &Attempt) -> Result<Supervisor, String> {
     make_folder(attempt).await?;
     attempt.supervisors.make_room(attempt).await;
     let supervisor = attempt
@@ -357,7 +362,7 @@ async fn prepare(attempt: &Attempt) -> Result<Child, String> {
             .begin_stream()
             .map_err(|error| format!("cannot create the directory of a stream: {error}"))?;
     }
-    Ok(Child::new(supervisor, attempt))
+    Ok(supervisor)
 }
 
 /// Makes the temporary folder, if the attempt needs one.

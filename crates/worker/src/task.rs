@@ -109,6 +109,7 @@ impl Runners {
         if let Some(user) = &user {
             environment.extend(user.environment());
         }
+        environment.insert("RINGRIFT_NODE".to_owned(), config.node_id.to_string());
         checkpoints::provide_command(spool.root(), &mut environment);
         let gpu_tasks = GpuTasks::new(config.gpu_tasks.clone());
         let secrets_dir = config.secrets_dir.clone();

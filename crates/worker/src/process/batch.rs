@@ -88,7 +88,7 @@ async fn of_programs(
         if since_boot() > late || make_folder(attempt).await.is_err() {
             break;
         }
-        programs.push(attempt.program(deadline.at(), supervisor.checkpoint.as_deref()));
+        programs.push(attempt.program(deadline.at(), &supervisor));
     }
     let until = programs.iter().map(|program| program.task.until).min();
     let keep = |supervisor| first.supervisors.put_back(supervisor);

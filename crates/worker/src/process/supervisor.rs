@@ -20,6 +20,7 @@ use tokio::process::Child;
 use super::checkpoint::{CheckpointDir, CheckpointRoot};
 use super::idle::{IdlePrograms, StreamKey, StreamTask};
 use super::pod_memory::{MemoryLevel, PodMemory};
+use super::ports::{Port, Ports};
 use super::shared_memory::{InUse, SharedMemory};
 use super::{Attempt, DISCONNECTED_MAX, Interruption, KILL_WAIT_MAX};
 use crate::process_tree::groups_in_session;
@@ -40,6 +41,7 @@ pub struct Supervisors {
     program: Arc<OnceLock<Embedded>>,
     ready: Arc<Mutex<Vec<Supervisor>>>,
     idle: Arc<Mutex<IdlePrograms<Supervisor>>>,
+    ports: Ports,
     /// `None` outside a pod.
     pub(super) pod_memory: Option<PodMemory>,
     /// `None` outside a pod, and where other containers use it too.
@@ -63,6 +65,7 @@ impl Supervisors {
             program,
             ready,
             idle: Arc::new(Mutex::new(IdlePrograms::new(slots))),
+            ports: Ports::default(),
             pod_memory: None,
             shared_memory: None,
             checkpoints: None,
@@ -122,6 +125,7 @@ impl Supervisors {
         let shared_memory = self.clear_shared_memory().await;
         let mut supervisor = self.take_ready()?;
         supervisor.shared_memory = shared_memory;
+        supervisor.port = self.ports.reserve();
         Ok(supervisor)
     }
 
@@ -254,6 +258,7 @@ impl Supervisors {
         supervisor.checkpoint.iter().for_each(|directory| directory.end_stream());
         supervisor.group = None;
         supervisor.shared_memory = None;
+        supervisor.port = None;
         self.ready.lock().unwrap_or_else(PoisonError::into_inner).push(supervisor);
     }
 }
@@ -280,6 +285,7 @@ pub(super) struct Supervisor {
     pub(super) checkpoint: Option<Arc<CheckpointDir>>,
     /// Held for as long as it has a program.
     shared_memory: Option<InUse>,
+    pub(super) port: Option<Port>,
     measured: ProgramHandle,
 }
 
@@ -306,6 +312,7 @@ impl Supervisor {
             group: None,
             checkpoint: None,
             shared_memory: None,
+            port: None,
             measured: ProgramHandle::default(),
         }
     }
