@@ -38,7 +38,10 @@ pub fn main() -> ExitCode {
         let _closed =
             writeln!(std::io::stdout(), "{}", ringrift_wire::exact::ExactJson::of(&outcome));
     }
-    if !matches!(outcome, CheckpointOutcome::Stored { warning: None, .. }) {
+    if !matches!(
+        outcome,
+        CheckpointOutcome::Stored { warning: None, .. } | CheckpointOutcome::Ignored
+    ) {
         let _closed = writeln!(std::io::stderr(), "ringrift: {outcome}");
     }
     u8::from(matches!(outcome, CheckpointOutcome::Failed { .. })).into()

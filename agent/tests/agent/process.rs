@@ -11,6 +11,7 @@ mod cuda;
 mod evictions;
 mod limits;
 mod persistent;
+mod ranks;
 
 use std::collections::BTreeMap;
 use std::future::{pending, ready};
@@ -66,6 +67,7 @@ impl Bench {
             reply: None,
             memory_mib: 0,
             cpu_milli: 0,
+            ranks: None,
             user: None,
             is_awaited: false,
             interruption: Default::default(),

@@ -13,7 +13,7 @@ pub(crate) fn run(json: bool) -> Result<ExitCode, Failure> {
         output::json_line(&outcome)?;
     }
     match outcome {
-        CheckpointOutcome::Stored { warning: None, .. } => {}
+        CheckpointOutcome::Stored { warning: None, .. } | CheckpointOutcome::Ignored => {}
         CheckpointOutcome::Stored { .. }
         | CheckpointOutcome::Deferred
         | CheckpointOutcome::Skipped => output::note(&outcome.to_string()),

@@ -19,6 +19,9 @@ pub fn request() -> CheckpointOutcome {
         let error = "RINGRIFT_CHECKPOINT is not set; run this command inside a task".to_owned();
         return CheckpointOutcome::Failed { error };
     };
+    if std::env::var_os("RINGRIFT_RANK").is_some_and(|rank| rank != "0") {
+        return CheckpointOutcome::Ignored;
+    }
     ask(Path::new(&directory)).unwrap_or_else(|error| match error.kind() {
         io::ErrorKind::NotFound
         | io::ErrorKind::NotADirectory

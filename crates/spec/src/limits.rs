@@ -236,6 +236,8 @@ pub const OUTPUT_PATTERN_BYTES_MAX: usize = 1_024;
 pub const TASK_GRACE_MAX: Span = Span::seconds(3_600);
 /// Time between SIGTERM and SIGKILL for an evicted task without `--grace`: the shortest usual spot notice.
 pub const EVICTION_GRACE: Span = Span::seconds(30);
+/// Processes of one training step: one for each partition of a machine with eight GPUs of eight partitions.
+pub const RANKS_MAX: u32 = 64;
 /// A task with `--on-disconnect continue` is stopped after this time without contact, since its cluster may be gone.
 pub const DISCONNECTED_MAX: Span = Span::seconds(3_600);
 /// Bytes in the names and values of a Job's parameters that the run itself holds. A larger table is stored in blobs.

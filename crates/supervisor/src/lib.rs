@@ -80,6 +80,8 @@ pub const MEASURED_FROM: Duration = Duration::from_secs(1);
 pub const BATCH_TIME_MAX: Duration = Duration::from_millis(80);
 /// A persistent program ends when it has had no task for so long. It may hold the memory of a GPU.
 pub const IDLE_MAX: Duration = Duration::from_secs(60);
+/// Has the number of a rank that the supervisor has started. Launchers such as torchrun set only `RANK`.
+pub const RANK_VARIABLE: &str = "RINGRIFT_RANK";
 /// Bytes of a message's length.
 const LENGTH_BYTES: usize = size_of::<u32>();
 
@@ -125,6 +127,8 @@ pub struct Program {
     pub user: Option<TaskUser>,
     /// Whether the rest of its process group gets SIGTERM only when it has exited.
     pub signals_main_first: bool,
+    /// The number of its processes, if they are the ranks of a group.
+    pub ranks: Option<u32>,
     /// Its first task.
     pub task: Task,
 }

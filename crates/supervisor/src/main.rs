@@ -27,6 +27,7 @@ mod meter;
 mod output;
 mod priority;
 mod processes;
+mod ranks;
 mod replies;
 mod search;
 mod start;
@@ -65,8 +66,10 @@ const STARTUP_LOOK_INTERVAL: Duration = Duration::from_millis(20);
 
 fn main() -> ExitCode {
     let mut words = std::env::args_os().skip(1);
-    if words.next().is_some_and(|word| word == identity::AS) {
-        return identity::become_program(words);
+    match words.next() {
+        Some(word) if word == identity::AS => return identity::become_program(words),
+        Some(word) if word == ranks::RANKS => return ranks::main(words),
+        Some(_) | None => {}
     }
     let outcome = Agent::new().and_then(|mut agent| match Supervisor::new() {
         Ok(supervisor) => supervisor.serve(agent),

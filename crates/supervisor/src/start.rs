@@ -8,11 +8,11 @@ use ringrift_supervisor::{End, Program, Task};
 use rustix::fs::Mode;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit, umask};
 
-use crate::identity;
 use crate::search::{DEFAULT_PATH, find};
 use crate::streams::Streams;
 use crate::tree::ProcessTree;
 use crate::watch::Watch;
+use crate::{identity, ranks};
 
 pub(crate) struct Running {
     pub(crate) tree: ProcessTree,
@@ -118,6 +118,10 @@ fn command(program: &Program) -> io::Result<Command> {
     };
     let path = program.env.get("PATH").map_or(DEFAULT_PATH, String::as_str);
     let found = find(name, path, &program.cwd)?;
+    if let Some(count) = program.ranks {
+        let argv = ranks::command(count, program.task.reply.is_some(), &program.argv);
+        return command(&Program { argv, ranks: None, ..program.clone() });
+    }
     if let Some(user) = &program.user {
         return Ok(identity::command(user, program));
     }

@@ -12,7 +12,7 @@ use crate::output::{CHUNKS_LEFT_MAX, Output};
 use crate::replies::Replies;
 
 /// Read at once.
-const CHUNK_BYTES: usize = 16 * 1024;
+pub(crate) const CHUNK_BYTES: usize = 16 * 1024;
 
 pub(crate) struct Streams {
     stdin: Option<ChildStdin>,
@@ -173,7 +173,7 @@ impl Streams {
 }
 
 /// Reads what is there. Returns 0 if that is nothing, and then closes the pipe if no more can come.
-fn read(pipe: &mut Option<impl Read + AsFd>, chunk: &mut [u8]) -> usize {
+pub(crate) fn read(pipe: &mut Option<impl Read + AsFd>, chunk: &mut [u8]) -> usize {
     let Some(open) = pipe else { return 0 };
     match open.read(chunk) {
         Ok(length @ 1..) => return length,

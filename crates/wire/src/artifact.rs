@@ -27,6 +27,8 @@ pub enum CheckpointOutcome {
     Deferred,
     /// The agent did not reply.
     Skipped,
+    /// The caller is a rank other than 0, which cannot know whether that one has finished writing.
+    Ignored,
     /// It was not stored.
     Failed {
         /// The cause.
@@ -45,6 +47,7 @@ impl fmt::Display for CheckpointOutcome {
             Self::Skipped => {
                 f.write_str("the checkpoint was skipped, since this node's agent does not reply")
             }
+            Self::Ignored => f.write_str("only rank 0 stores checkpoints"),
             Self::Failed { error } => write!(f, "cannot store the checkpoint: {error}"),
         }
     }

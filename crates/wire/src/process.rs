@@ -46,6 +46,9 @@ pub struct ProcessSpec {
     /// The processes that get SIGTERM first.
     #[serde(default, skip_serializing_if = "Sigterm::is_all")]
     pub sigterm: Sigterm,
+    /// Starts the program so many times, as the ranks of a group.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub processes: Option<u32>,
     /// Makes the program a persistent one: it gets this value as a line of JSON, replies with a line, and stays for
     /// the next item with the same program, variables and folder.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -120,6 +120,8 @@ pub struct Attempt {
     pub memory_mib: u32,
     /// Thousandths of a processor that it has reserved.
     pub cpu_milli: u32,
+    /// The number of its processes, if they are the ranks of a group.
+    pub ranks: Option<u32>,
     /// The user that it runs as; `None` for the agent's. Only root can have others.
     pub user: Option<TaskUser>,
     /// Whether to report its result at once, since another item may need what this one reserves.
@@ -215,7 +217,8 @@ impl Attempt {
                 memory: (self.memory_mib > 0).then(|| u64::from(self.memory_mib) << 20),
             },
             user: self.user.clone(),
-            signals_main_first: !self.interruption.sigterm.is_all(),
+            signals_main_first: self.ranks.is_some() || !self.interruption.sigterm.is_all(),
+            ranks: self.ranks,
             task: self.task(deadline),
         }
     }

@@ -176,6 +176,7 @@ impl Runners {
             reply: is_persistent.then(Vec::new),
             memory_mib: 0,
             cpu_milli: 0,
+            ranks: None,
             user: None,
             is_awaited: false,
             hidden: Vec::new(),

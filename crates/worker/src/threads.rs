@@ -22,3 +22,11 @@ pub(super) fn limit(env: &mut BTreeMap<String, String>, cpu_milli: u32) {
         env.entry(name.to_owned()).or_insert_with(|| (cpu_milli / 1_000).max(1).to_string());
     }
 }
+
+/// The CPUs of one process. Several ranks get one each even without a reservation, as under torchrun.
+pub(super) fn share_of_rank(cpu_milli: u32, ranks: Option<u32>) -> u32 {
+    match ranks {
+        Some(count @ 2..) => (cpu_milli / count).max(1_000),
+        Some(_) | None => cpu_milli,
+    }
+}

@@ -52,6 +52,7 @@ async fn measure(count: u32, at_once: u32, clock: Option<&str>) -> io::Result<()
         reply: None,
         memory_mib: 0,
         cpu_milli: 0,
+        ranks: None,
         user: None,
         is_awaited: false,
         interruption: Default::default(),

@@ -15,10 +15,11 @@ def checkpoint() -> bool:
     """Stores the directory `os.environ["RINGRIFT_CHECKPOINT"]` for this task's next attempt.
 
     Close its files first. Returns True once the cluster has it, and False during an outage or outside a task.
+    Among the `processes` of a training step, only rank 0 stores, and the others get False.
     Raises OSError if it cannot be stored, for example because a file changed meanwhile.
     """
     directory = os.environ.get("RINGRIFT_CHECKPOINT")
-    if not directory:
+    if not directory or os.environ.get("RINGRIFT_RANK", "0") != "0":
         return False
     # The full path may be too long for a socket address.
     parent = os.open(os.path.dirname(directory), os.O_RDONLY)

@@ -146,6 +146,7 @@ fn of_runs() -> Vec<Constraint> {
             "JobSpec.labels Program.labels Play.labels",
             json!({ "maxProperties": limits::NEEDS_MAX }),
         ),
+        ("Program.processes", range(1, limits::RANKS_MAX)),
         ("TrainingSpec.generations", range(1, limits::GENERATIONS_MAX)),
         ("TrainingSpec.lag", range(0, limits::GENERATIONS_AHEAD_MAX - 1)),
         ("OptimizationSpec.duels", range(1, limits::DUELS_MAX)),

@@ -181,6 +181,7 @@ pub fn job_with(
             on_disconnect: on_disconnect.unwrap_or_default(),
             grace: grace_seconds.map(Span::seconds),
             sigterm: sigterm.unwrap_or_default(),
+            processes: None,
         },
         parallelism,
         attempts_max: max_attempts,

@@ -69,6 +69,9 @@ pub struct Task {
     /// The processes that get SIGTERM first.
     #[serde(default, skip_serializing_if = "Sigterm::is_all")]
     pub sigterm: Sigterm,
+    /// Starts the program so many times, as the ranks of a group. Only trainers have it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub processes: Option<u32>,
 }
 
 impl JobSpec {
@@ -105,6 +108,7 @@ impl Task {
             on_disconnect,
             grace,
             sigterm,
+            processes,
         } = self;
         let Parameters { names: _, rows, braces, stored } = each;
         newest([
@@ -121,6 +125,7 @@ impl Task {
             stored.as_deref().map_or(1, |StoredRows { blobs: _, references: _ }| FORMAT_10),
             since(FORMAT_10, grace.is_some()),
             since(FORMAT_12, !sigterm.is_all()),
+            since(FORMAT_12, processes.is_some()),
         ])
     }
 }

@@ -83,11 +83,19 @@ fn job(spec: &JobSpec) -> Checked {
         on_disconnect: _,
         grace: _,
         sigterm: _,
+        processes,
     } = task;
     process::command("argv", argv)?;
     spec.program().check("")?;
     if *persistent {
         workspace.check_persistent("cwd")?;
+    }
+    if let Some(count) = *processes {
+        within("processes", count, 1..=limits::RANKS_MAX)?;
+        let gpus = wanted.demand.gpus_wanted_milli().div_ceil(1_000);
+        refuse_if(gpus > 0 && count > gpus, "processes", || {
+            format!("is {count}, but the task reserves {gpus} GPUs; each process needs its own")
+        })?;
     }
     let bytes = words_bytes(argv) + entries_bytes(env);
     at_most("argv", "bytes with env", bytes, limits::PAYLOAD_BYTES_MAX)?;

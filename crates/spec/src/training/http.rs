@@ -242,6 +242,9 @@ pub struct Program {
     /// For `play` only: it is persistent and plays on between its tasks. Each task hands in the games that have finished.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub stream: bool,
+    /// For `train` only: starts it so many times on its node, one for each GPU, with the variables that `torch.distributed` reads.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub processes: Option<u32>,
 }
 
 /// How much the trainer trains, and from which model.

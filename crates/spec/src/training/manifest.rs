@@ -377,6 +377,10 @@ pub struct Trainer {
     /// Whether it writes `RINGRIFT_STATE_OUT`, such as an optimizer's state, which only the next trainer fetches.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub state: Option<bool>,
+    /// Starts it so many times in its pod, one for each GPU, with the variables that `torch.distributed` reads.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 64))]
+    pub processes: Option<u32>,
     /// Resources that it reserves. By default they are those of the other programs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub resources: Option<Resources>,

@@ -52,6 +52,7 @@ pub(super) struct ProgramKey {
     memory_mib: u32,
     cpu_milli: u32,
     gpu_milli: Option<u32>,
+    ranks: Option<u32>,
     reuse_key: Option<String>,
     /// A player that is paused with its games cannot serve another role.
     streams: bool,
@@ -66,17 +67,20 @@ impl ProgramKey {
             memory_mib: attempt.memory_mib,
             cpu_milli: attempt.cpu_milli,
             gpu_milli: attempt.residency.as_ref().map(|it| it.gpu_milli),
+            ranks: attempt.ranks,
             reuse_key: attempt.reuse_key().map(str::to_owned),
             streams: attempt.streams(),
         }
     }
 
     pub(super) fn is_of(&self, attempt: &Attempt) -> bool {
-        let Self { argv, env, cwd, memory_mib, cpu_milli, gpu_milli, reuse_key, streams } = self;
+        let Self { argv, env, cwd, memory_mib, cpu_milli, gpu_milli, ranks, reuse_key, streams } =
+            self;
         (argv, cwd, reuse_key.as_deref()) == (&attempt.argv, &attempt.cwd, attempt.reuse_key())
             && (*env == attempt.env
                 || reuse_key.is_some() && reuse::lasting(env).eq(reuse::lasting(&attempt.env)))
             && (*memory_mib, *cpu_milli) == (attempt.memory_mib, attempt.cpu_milli)
+            && *ranks == attempt.ranks
             && *streams == attempt.streams()
             && *gpu_milli == attempt.residency.as_ref().map(|it| it.gpu_milli)
     }

@@ -72,13 +72,14 @@ impl Runners {
                 on_disconnect,
                 grace_seconds,
                 sigterm,
+                processes,
                 ..
             },
             stdin,
         ) = self.program(work_id, item)?;
         let mut env = self.environment.clone();
         env.extend(asked);
-        threads::limit(&mut env, milli(item.cpu));
+        threads::limit(&mut env, threads::share_of_rank(milli(item.cpu), processes));
         let reply = payload.map(|_| start_of_reply(work_id));
         let cwd = cwd.or_else(|| self.pod.as_ref()?.folder.clone());
         // A persistent program has many items, one after the other.
@@ -124,6 +125,7 @@ impl Runners {
             reply,
             memory_mib,
             cpu_milli,
+            ranks: processes,
             user,
             is_awaited: reserves(item),
             ..self.noted(&note)

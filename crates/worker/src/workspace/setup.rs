@@ -102,6 +102,7 @@ impl Requester<'_> {
             stdin: Vec::new(),
             reply: None,
             memory_mib: 0,
+            ranks: None,
             interruption: Interruption::default(),
             timeout: SETUP_TIME_MAX,
             begun: self.reporter.now(),

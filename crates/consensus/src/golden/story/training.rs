@@ -229,6 +229,8 @@ impl Story {
         spec.streams = true;
         spec.shares_gpus = true;
         spec.prepare = Some(Box::new(spec.train.clone()));
+        spec.train.task.processes = Some(1);
+        spec.train.task.sigterm = ringrift_core::queue::process::Sigterm::Main;
         spec.archive = true;
         spec.initial = Initial::Model(blob(3));
         self.steer("stream", TrainingChange::Start { queue, spec, owner });

@@ -33,7 +33,8 @@ pub fn check(work_type: &str, config: &ExactJson) -> Result<Option<String>, Fail
             let spec: ProcessSpec = json::parse_field("config", config)?;
             let refuse = |SpecError { field, problem }| Failure::invalid(field, problem);
             spec.check().map_err(refuse)?;
-            let of_runs = ["upload", "output", "on_disconnect", "grace_seconds", "sigterm"];
+            let of_runs =
+                ["upload", "output", "on_disconnect", "grace_seconds", "sigterm", "processes"];
             refuse_fields_of_runs(config, &of_runs)?;
             Ok(spec.cwd.as_deref().map(capability::with_folder))
         }
@@ -130,9 +131,13 @@ fn part(machine: &Machine, run: &Run, origin: &Origin, item: &Item) -> Option<Ex
 }
 
 fn task(job: &JobSpec, origin: &Origin) -> ProcessSpec {
-    let Task { each, persistent, retry_on, sigterm, .. } = &job.task;
-    let mut process =
-        ProcessSpec { retry_on: retry_on.clone(), sigterm: *sigterm, ..job.program().into() };
+    let Task { each, persistent, retry_on, sigterm, processes, .. } = &job.task;
+    let mut process = ProcessSpec {
+        retry_on: retry_on.clone(),
+        sigterm: *sigterm,
+        processes: *processes,
+        ..job.program().into()
+    };
     process.is_template = each.stored.is_some();
     let fill = |text: &mut String| {
         *text = match each.stored {

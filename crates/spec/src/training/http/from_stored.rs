@@ -177,6 +177,7 @@ fn program(job: &JobSpec) -> http::Program {
         persistent: job.task.persistent,
         state: false,
         stream: false,
+        processes: job.task.processes,
     }
 }
 

@@ -117,6 +117,9 @@ fn role(
     if program.state && field != "train" {
         return Err(SpecError::new(format!("{field}.state"), "is for train only"));
     }
+    if program.processes.is_some() && field != "train" {
+        return Err(SpecError::new(format!("{field}.processes"), "is for train only"));
+    }
     if program.stream && field != "play" {
         return Err(SpecError::new(format!("{field}.stream"), "is for play only"));
     }
@@ -283,8 +286,9 @@ fn job_of(
         persistent,
         state: _,
         stream,
+        processes,
     } = program;
-    job_spec(
+    let mut job = job_spec(
         parsers,
         job::http::JobSpec {
             argv,
@@ -310,5 +314,7 @@ fn job_of(
             retry_on: Vec::new(),
             persistent: persistent || stream,
         },
-    )
+    )?;
+    job.task.processes = processes;
+    Ok(job)
 }

@@ -74,6 +74,7 @@ impl TrainingSpec {
             }),
             train: Trainer {
                 state: Some(train.state),
+                processes: train.processes,
                 resources: Some(train.resources.into()),
                 placement: Some(Placement { node_labels: train.labels.clone() }),
                 runner_pool_name: None,
@@ -155,6 +156,7 @@ impl From<http::Program> for Program {
             persistent,
             state: _,
             stream: _,
+            processes: _,
         } = program;
         Self {
             command: argv,

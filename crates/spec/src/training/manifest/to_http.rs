@@ -181,6 +181,7 @@ impl Program {
             persistent: persistent.unwrap_or_default(),
             state: false,
             stream: false,
+            processes: None,
         })
     }
 }
@@ -220,10 +221,11 @@ impl Prepare {
 
 impl Trainer {
     fn into_http(self, shared: &Needs, target: Target) -> Converted<http::Program> {
-        let Self { program, state, resources, placement, runner_pool_name } = self;
+        let Self { program, state, processes, resources, placement, runner_pool_name } = self;
         target.needs_controller("runnerPoolName", runner_pool_name.is_some())?;
         Ok(http::Program {
             state: state.unwrap_or_default(),
+            processes,
             ..program.into_http(&shared.replaced(resources, placement)?)?
         })
     }
