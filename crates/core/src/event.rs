@@ -261,6 +261,13 @@ pub enum Event {
         /// Its reserved time, and the cost of that.
         spent: Charge,
     },
+    /// An attempt has failed with a checkpoint that may be half-written.
+    CheckpointTorn {
+        /// The item.
+        work_id: WorkId,
+        /// That checkpoint, and its substitute.
+        fallback: Fallback,
+    },
 }
 
 /// A change on one node, outside of the replicated state.
@@ -436,7 +443,7 @@ impl Event {
             Self::PairDiffers { .. } => EventKind::PairDiffers,
             Self::RatingsChanged { .. } => EventKind::RatingsChanged,
             Self::RatingsFull { .. } => EventKind::RatingsFull,
-            Self::CheckpointLost { .. } => EventKind::CheckpointLost,
+            Self::CheckpointLost { .. } | Self::CheckpointTorn { .. } => EventKind::CheckpointLost,
             Self::DataAlarm(alarm) if alarm.is_clear() => EventKind::DataSafe,
             Self::DataAlarm(_) => EventKind::DataAtRisk,
             Self::BudgetReached { .. } => EventKind::BudgetReached,

@@ -74,11 +74,19 @@ pub struct CheckpointFallback {
     /// The one that it got instead; null for an empty directory.
     #[schema(value_type = Option<String>)]
     pub checkpoint: Option<BlobId>,
+    /// Whether an attempt has failed with that checkpoint, which an eviction may have left half-written.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub torn: bool,
 }
 
 impl fmt::Display for CheckpointFallback {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "lost its checkpoint {}, and ", self.lost)?;
+        let lost = self.lost;
+        if self.torn {
+            write!(f, "failed with its checkpoint {lost}, which may be half-written, and ")?;
+        } else {
+            write!(f, "lost its checkpoint {lost}, and ")?;
+        }
         match self.checkpoint {
             Some(older) => write!(f, "fell back to {older}"),
             None => f.write_str("started with an empty directory"),
@@ -101,6 +109,9 @@ pub struct KeepCheckpoint {
     pub sequence: u64,
     /// False if the task may have been writing. Such a checkpoint does not replace a whole one.
     pub whole: bool,
+    /// Whether the task has exited with an error. If the next attempt fails, the one after gets an older checkpoint.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub after_error: bool,
 }
 
 /// Body of `POST /work/log_copy`.

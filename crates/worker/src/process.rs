@@ -49,7 +49,7 @@ pub use batch::{BatchResult, Underway, run_batch};
 use captured::Captured;
 use checkpoint::CheckpointDir;
 pub use checkpoint::CheckpointLink;
-pub(crate) use checkpoint::{CheckpointRoot, NewCheckpoint};
+pub(crate) use checkpoint::{CheckpointRoot, NewCheckpoint, Origin};
 use child::{Child, EarlierSupervisor};
 pub use deadline::Deadline;
 pub use ending::Ending;

@@ -377,8 +377,14 @@ impl Model {
     }
 
     fn fail_held(&mut self, id: u64, token: Token, retry: bool) -> Answer {
-        self.held(id, token)
-            .map_or_else(|refused| refused, |at| Answer::RetryAt(self.fail(at, retry)))
+        match self.held(id, token) {
+            Err(refused) => refused,
+            Ok(at) if self.distrust(at) => {
+                self.give_back(id, token, 0);
+                Answer::RetryAt(Some(self.now))
+            }
+            Ok(at) => Answer::RetryAt(self.fail(at, retry)),
+        }
     }
 
     fn lose_node(&mut self, node: &NodeId) -> Answer {

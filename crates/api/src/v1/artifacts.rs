@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::State;
-use ringrift_core::command::Command;
+use ringrift_core::command::{Command, FORMAT_12};
 use ringrift_core::queue::artifact::{Artifact, Checkpoint, LogCopy};
 use ringrift_node::requests::failure::Failure;
 use ringrift_node::requests::{Requests, convert};
@@ -24,10 +24,19 @@ use crate::middleware::reply::Answer;
 )]
 pub(crate) async fn checkpoint(
     State(requests): State<Arc<Requests>>,
-    JsonBody(KeepCheckpoint { work_id, token, digest, sequence, whole }): JsonBody<KeepCheckpoint>,
+    JsonBody(body): JsonBody<KeepCheckpoint>,
 ) -> Answer<Changed> {
+    let KeepCheckpoint { work_id, token, digest, sequence, whole, after_error } = body;
+    let token = convert::id("token", &token)?;
     let checkpoint = digest.map(|tree| Checkpoint { tree, sequence, is_whole: whole });
-    let artifact = Artifact::Checkpoint { token: convert::id("token", &token)?, checkpoint };
+    let artifact = match checkpoint {
+        Some(checkpoint)
+            if after_error && requests.view(|machine| machine.format() >= FORMAT_12).await? =>
+        {
+            Artifact::CheckpointAfterError { token, checkpoint }
+        }
+        Some(_) | None => Artifact::Checkpoint { token, checkpoint },
+    };
     keep(&requests, work_id, artifact).await.map(Json)
 }
 

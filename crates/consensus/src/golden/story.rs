@@ -77,6 +77,7 @@ pub(super) fn tell() -> Story {
     story.released_games();
     story.namespaces();
     story.usage();
+    story.torn_checkpoint();
     story
 }
 

@@ -434,6 +434,7 @@ fn of_notification(change: &NotifyChange) -> u16 {
 fn of_artifact(artifact: &Artifact) -> u16 {
     match artifact {
         Artifact::Checkpoint { token: _, checkpoint: _ } | Artifact::Log(_) => FORMAT_10,
+        Artifact::CheckpointAfterError { token: _, checkpoint: _ } => FORMAT_12,
     }
 }
 

@@ -228,7 +228,11 @@ impl Machine {
             | Command::Complete { work_id, token, .. }
             | Command::Fail { work_id, token, .. }
             | Command::Decline { work_id, token, .. }
-            | Command::Keep { work_id, artifact: Artifact::Checkpoint { token, .. } }
+            | Command::Keep {
+                work_id,
+                artifact:
+                    Artifact::Checkpoint { token, .. } | Artifact::CheckpointAfterError { token, .. },
+            }
             | Command::Release { work_id, token, .. } => {
                 let lease = self.item(*work_id).and_then(|item| item.state.lease());
                 let lapsed = self.facts.lapsed.get(work_id).map(|it| &it.lease);

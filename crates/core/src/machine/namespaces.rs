@@ -160,6 +160,7 @@ fn blobs_from_runner(command: &Command) -> Vec<BlobId> {
             Artifact::Checkpoint { token: _, checkpoint } => {
                 checkpoint.iter().map(|checkpoint| checkpoint.tree).collect()
             }
+            Artifact::CheckpointAfterError { token: _, checkpoint } => Vec::from([checkpoint.tree]),
             Artifact::Log(copy) => copy.blobs().collect(),
         },
         Command::Provenance(change) => match change {

@@ -17,6 +17,14 @@ pub enum Artifact {
     },
     /// The output of a failed or evicted attempt. It needs no token, since it may come after the claim has ended.
     Log(LogCopy),
+    /// The directory of an evicted attempt that exited with an error. A launcher does that after its ranks have saved, and also
+    /// after they have died in the middle of it.
+    CheckpointAfterError {
+        /// The token of the claim.
+        token: Token,
+        /// The directory.
+        checkpoint: Checkpoint,
+    },
 }
 
 /// A stored checkpoint directory.

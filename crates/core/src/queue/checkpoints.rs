@@ -2,6 +2,8 @@
 //!
 //! Example: steps 7 and 6 are on two machines that have vanished, and step 5 is in the object store. The task waits for
 //! [`limits::CHECKPOINT_WAIT`], and then falls back to step 5.
+//!
+//! Example: an evicted attempt died while it wrote step 7, and the next one fails. The one after gets step 6, which a call stored.
 
 use alloc::collections::BTreeSet;
 use alloc::vec;
@@ -22,13 +24,34 @@ pub struct KeptCheckpoint {
     pub tree: BlobId,
     /// When it was stored, or when the cluster reached format 11.
     pub at: Moment,
-    is_whole: bool,
+    source: CheckpointSource,
     skip: Option<Skip>,
 }
 
 impl KeptCheckpoint {
     fn is_rejected(&self) -> bool {
         self.skip == Some(Skip::Rejected)
+    }
+
+    fn is_clean(&self) -> bool {
+        self.source == CheckpointSource::Clean
+    }
+}
+
+/// The way in which a checkpoint came about. Format 11 has the first two, as `false` and `true`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum CheckpointSource {
+    /// A signal ended its task, perhaps in the middle of a write.
+    Signal,
+    /// A call, or an exit with status 0.
+    Clean,
+    /// Its task exited with an error, perhaps because a signal had ended the process that wrote.
+    Error,
+}
+
+impl CheckpointSource {
+    pub(crate) const fn of(checkpoint: Checkpoint) -> Self {
+        if checkpoint.is_whole { Self::Clean } else { Self::Signal }
     }
 }
 
@@ -37,7 +60,7 @@ impl KeptCheckpoint {
 enum Skip {
     /// It was lost. It counts again if it returns, but no attempt waits for it.
     PassedOver,
-    /// A person chose an older one.
+    /// A person chose an older one, or an attempt failed with it.
     Rejected,
 }
 
@@ -48,6 +71,15 @@ pub struct Fallback {
     pub lost: BlobId,
     /// The one that it got instead; `None` for an empty directory.
     pub to: Option<BlobId>,
+}
+
+/// The reason for a [`Fallback`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum FallbackCause {
+    /// No node has the checkpoint.
+    Lost,
+    /// An attempt has failed with it, and it may be half-written.
+    Torn,
 }
 
 /// The decision about an item that a node would get now.
@@ -67,9 +99,14 @@ pub(crate) struct Checkpoints {
 }
 
 impl Checkpoints {
-    pub(crate) fn new(token: Token, first: Checkpoint, at: Moment) -> Self {
-        let Checkpoint { tree, sequence, is_whole } = first;
-        let kept = vec![KeptCheckpoint { tree, at, is_whole, skip: None }];
+    pub(crate) fn new(
+        token: Token,
+        first: Checkpoint,
+        source: CheckpointSource,
+        at: Moment,
+    ) -> Self {
+        let Checkpoint { tree, sequence, is_whole: _ } = first;
+        let kept = vec![KeptCheckpoint { tree, at, source, skip: None }];
         Self { kept, last: (token, sequence), wait: None }
     }
 
@@ -90,10 +127,22 @@ impl Checkpoints {
         })
     }
 
-    /// The checkpoints that the next attempt may get. The others are replaced.
+    /// The checkpoints that the next attempt may get, and the substitute for one that is torn. The others are replaced.
     pub(crate) fn live(&self, catalog: &Catalog) -> impl Iterator<Item = BlobId> + use<> {
         let available = self.newest_available(catalog).map(|position| self.kept[position].tree);
-        self.current().into_iter().chain(available)
+        self.current().into_iter().chain(available).chain(self.substitute())
+    }
+
+    /// The newest clean checkpoint, if a newer one comes from an exit with an error.
+    fn substitute(&self) -> Option<BlobId> {
+        let mut usable = self.kept.iter().filter(|checkpoint| checkpoint.skip.is_none());
+        usable.next().filter(|newest| newest.source == CheckpointSource::Error)?;
+        Some(usable.find(|checkpoint| checkpoint.is_clean())?.tree)
+    }
+
+    /// The source of a kept checkpoint. An attempt that leaves its directory unchanged says nothing new about it.
+    pub(crate) fn source_of(&self, tree: BlobId) -> Option<CheckpointSource> {
+        Some(self.kept.iter().find(|checkpoint| checkpoint.tree == tree)?.source)
     }
 
     /// Whether absent nodes have a checkpoint that is newer than all available ones.
@@ -107,18 +156,26 @@ impl Checkpoints {
             .any(|checkpoint| checkpoint.skip.is_none() && catalog.may_return(checkpoint.tree))
     }
 
-    pub(crate) fn add(&mut self, token: Token, new: Checkpoint, catalog: &Catalog, now: Moment) {
+    pub(crate) fn add(
+        &mut self,
+        token: Token,
+        new: Checkpoint,
+        source: CheckpointSource,
+        catalog: &Catalog,
+        now: Moment,
+    ) {
         let (last_token, last_sequence) = self.last;
         let is_late = last_token == token && last_sequence > new.sequence;
         if is_late {
             return;
         }
-        let has_whole =
-            self.newest_available(catalog).is_some_and(|position| self.kept[position].is_whole);
-        if has_whole && !new.is_whole {
+        let has_whole = self
+            .newest_available(catalog)
+            .is_some_and(|position| self.kept[position].source != CheckpointSource::Signal);
+        if has_whole && source == CheckpointSource::Signal {
             return;
         }
-        let previous = core::mem::replace(self, Self::new(token, new, now));
+        let previous = core::mem::replace(self, Self::new(token, new, source, now));
         for checkpoint in previous.kept {
             if checkpoint.tree != new.tree && !checkpoint.is_rejected() {
                 self.kept.push(checkpoint);
@@ -145,6 +202,7 @@ impl Checkpoints {
         wanted.extend(newest_safe);
         wanted.extend(newest_stored);
         wanted.extend(newest_uploading);
+        wanted.extend(self.substitute());
 
         self.kept.retain(|checkpoint| wanted.contains(&checkpoint.tree));
     }
@@ -172,6 +230,24 @@ impl Checkpoints {
             }
         }
         Resumption::Start(newest_lost.map(|lost| Fallback { lost, to: self.current() }))
+    }
+
+    /// Notes that an attempt has failed. If its checkpoint may be torn, the next one gets the newest clean one. Without any, it
+    /// gets the one before, so that a task which saves only at evictions loses no more than it must.
+    pub(crate) fn fall_back(&mut self) -> Option<Fallback> {
+        let current = self.kept.iter().position(|checkpoint| checkpoint.skip.is_none())?;
+        if self.kept[current].is_clean() {
+            return None;
+        }
+        let older = &self.kept[current..];
+        let clean =
+            older.iter().position(|checkpoint| checkpoint.is_clean() && checkpoint.skip.is_none());
+        for checkpoint in self.kept[current..].iter_mut().take(clean.unwrap_or(1)) {
+            if !checkpoint.is_clean() {
+                checkpoint.skip = Some(Skip::Rejected);
+            }
+        }
+        Some(Fallback { lost: self.kept[current].tree, to: self.current() })
     }
 
     /// Rejects all checkpoints that are newer than this one. They can be chosen until the task stores another.

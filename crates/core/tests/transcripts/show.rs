@@ -80,6 +80,7 @@ pub(crate) fn event(event: &Event) -> Option<String> {
         | Event::ModeChanged { .. }
         | Event::HealthChanged(_)
         | Event::CheckpointLost { .. }
+        | Event::CheckpointTorn { .. }
         | Event::DataAlarm(_)
         | Event::PairDiffers { .. }
         | Event::RatingsChanged { .. }

@@ -301,7 +301,9 @@ fn with_config(machine: &Machine, item: &Item, config: ExactJson) -> work::WorkI
         starts: machine.starts(*id),
         checkpoint: machine.checkpoint_of(item),
         checkpoints: data::checkpoints(machine, machine.checkpoints_of(item)),
-        fallback: machine.fallback_of(item).map(|it| data::fallback(it).into()),
+        fallback: machine
+            .fallback_of(item)
+            .map(|(fallback, cause)| data::fallback(fallback, cause).into()),
         max_attempts: request.attempts_max,
         timeout_seconds: seconds(request.attempt_timeout),
         created_at: unix_seconds(*created),

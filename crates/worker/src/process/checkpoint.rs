@@ -69,8 +69,19 @@ pub(crate) struct NewCheckpoint {
     pub(crate) selection: Selection,
     /// The user id that the files must belong to.
     pub(crate) owner: Option<u32>,
-    pub(crate) is_whole: bool,
+    pub(crate) origin: Origin,
     pub(crate) caller: Option<oneshot::Sender<CheckpointOutcome>>,
+}
+
+/// The way in which a checkpoint came about.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Origin {
+    /// A call, or a successful end.
+    Clean,
+    /// An exit with an error. Launchers such as torchrun end so after SIGTERM, whatever became of their ranks.
+    Error,
+    /// SIGTERM has ended the task, perhaps in the middle of a write.
+    Signal,
 }
 
 /// The checkpoint directory of one supervisor.
@@ -188,14 +199,14 @@ impl CheckpointDir {
             return;
         }
         let Some(uploads) = &link.uploads else { return };
-        let Some(is_whole) = is_whole_after(ending) else { return };
+        let Some(origin) = origin_after(ending) else { return };
         let has_files = fs::read_dir(&files.path).is_ok_and(|mut entries| entries.next().is_some());
         if !has_files {
             return;
         }
         let owner = self.root.owner.map(|(uid, _gid)| uid);
         let selection = self.selection();
-        let checkpoint = NewCheckpoint { files, selection, owner, is_whole, caller: None };
+        let checkpoint = NewCheckpoint { files, selection, owner, origin, caller: None };
         let _closed = uploads.try_send(checkpoint);
     }
 
@@ -217,17 +228,14 @@ impl CheckpointDir {
     }
 }
 
-/// Whether an evicted task that ended so has finished writing; `None` if its files must not be stored at all.
-fn is_whole_after(ending: &Ending) -> Option<bool> {
+/// The origin of the files of an evicted task that ended so; `None` if they must not be stored at all.
+fn origin_after(ending: &Ending) -> Option<Origin> {
     let sigterm = Signal::TERM.as_raw();
     match ending {
-        // It ended by itself.
-        Ending::Done { .. }
-        | Ending::Failed { .. }
-        | Ending::Exited { code: ..=SIGNAL_EXIT_BASE } => Some(true),
-        // SIGTERM ended it, perhaps in the middle of a write.
-        Ending::Exited { code } if *code == SIGNAL_EXIT_BASE + sigterm => Some(false),
-        Ending::Signalled { signal } if *signal == sigterm => Some(false),
+        Ending::Done { .. } | Ending::Exited { code: 0 } => Some(Origin::Clean),
+        Ending::Failed { .. } | Ending::Exited { code: ..=SIGNAL_EXIT_BASE } => Some(Origin::Error),
+        Ending::Exited { code } if *code == SIGNAL_EXIT_BASE + sigterm => Some(Origin::Signal),
+        Ending::Signalled { signal } if *signal == sigterm => Some(Origin::Signal),
         _ => None,
     }
 }
@@ -252,10 +260,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_task_that_exits_by_itself_has_certainly_finished_writing() {
-        let exits = [0, 75, 143, 137].map(|code| is_whole_after(&Ending::Exited { code }));
-        assert_eq!(exits, [Some(true), Some(true), Some(false), None]);
-        let signals = [15, 9, 11].map(|signal| is_whole_after(&Ending::Signalled { signal }));
-        assert_eq!(signals, [Some(false), None, None]);
+    fn only_a_task_that_exits_with_0_has_certainly_finished_writing() {
+        let exits = [0, 1, 143, 137].map(|code| origin_after(&Ending::Exited { code }));
+        assert_eq!(exits, [Some(Origin::Clean), Some(Origin::Error), Some(Origin::Signal), None]);
+        let signals = [15, 9, 11].map(|signal| origin_after(&Ending::Signalled { signal }));
+        assert_eq!(signals, [Some(Origin::Signal), None, None]);
     }
 }

@@ -20,7 +20,7 @@ use tokio::time::{sleep, timeout};
 use super::{ItemEnd, TaskContext, find_program, give_up};
 use crate::data::{InputError, TaskData};
 use crate::lease::{Cause, Holding};
-use crate::process::{Attempt, CheckpointLink, Finished, NewCheckpoint};
+use crate::process::{Attempt, CheckpointLink, Finished, NewCheckpoint, Origin};
 use crate::reply::ClusterReply;
 use crate::report::Reporter;
 
@@ -187,7 +187,7 @@ impl Uploader {
                 return timeout(LAST_WAIT_MAX, contact).await.ok().map(|()| latest);
             };
             tell(&mut newer, CheckpointOutcome::Deferred);
-            if newer.is_whole {
+            if newer.origin != Origin::Signal {
                 latest = newer;
             }
         }
@@ -198,7 +198,7 @@ impl Uploader {
         checkpoint: &NewCheckpoint,
     ) -> Result<CheckpointOutcome, CheckpointOutcome> {
         self.check_claim().await?;
-        let NewCheckpoint { files, selection, owner, is_whole, caller } = checkpoint;
+        let NewCheckpoint { files, selection, owner, origin, caller } = checkpoint;
         // The machine of an evicted task may have only seconds left.
         let is_urgent = caller.is_none();
         // The upload itself would wait for a leader for minutes.
@@ -217,11 +217,17 @@ impl Uploader {
             Ok(summary) => summary.id,
             Err(error) => {
                 // This tells whether an outage was the cause.
-                self.commit(None, *is_whole).await?;
+                self.check_claim().await?;
                 return Err(CheckpointOutcome::Failed { error });
             }
         };
-        self.commit(Some(tree), *is_whole).await?;
+        match self.commit(Some(tree), *origin).await {
+            // A leader of an older version does not know this origin, and trusts any exit.
+            Err(CheckpointOutcome::Failed { .. }) if *origin == Origin::Error => {
+                self.commit(Some(tree), Origin::Clean).await?;
+            }
+            committed => committed?,
+        }
         let status = timeout(LEADER_WAIT_MAX, self.data.status(tree)).await.ok().flatten();
         let (copies, safe) = status.map(|status| (status.copies, status.safe)).unwrap_or_default();
         let warning = match (copies, safe) {
@@ -239,7 +245,7 @@ impl Uploader {
 
     /// Fails if the attempt has lost its task, or if no leader replies.
     async fn check_claim(&self) -> Result<(), CheckpointOutcome> {
-        self.commit(None, true).await
+        self.commit(None, Origin::Clean).await
     }
 
     fn is_over(&self) -> bool {
@@ -247,7 +253,11 @@ impl Uploader {
     }
 
     /// Makes a stored directory the task's checkpoint, or only checks the claim.
-    async fn commit(&self, digest: Option<BlobId>, whole: bool) -> Result<(), CheckpointOutcome> {
+    async fn commit(
+        &self,
+        digest: Option<BlobId>,
+        origin: Origin,
+    ) -> Result<(), CheckpointOutcome> {
         if self.is_over() {
             let error = "this attempt no longer holds its task".to_owned();
             return Err(CheckpointOutcome::Failed { error });
@@ -258,7 +268,8 @@ impl Uploader {
             digest,
             // The time since boot also grows across a restart of the agent.
             sequence: u64::try_from(self.reporter.now().as_micros()).unwrap_or(u64::MAX),
-            whole,
+            whole: origin != Origin::Signal,
+            after_error: origin == Origin::Error,
         };
         match timeout(
             LEADER_WAIT_MAX,

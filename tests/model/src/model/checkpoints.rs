@@ -4,7 +4,7 @@ use ringrift_core::data::BlobId;
 use ringrift_core::event::Event;
 use ringrift_core::id::{RunId, Token, WorkId};
 use ringrift_core::queue::artifact::{Artifact, Checkpoint, LogCopy};
-use ringrift_core::queue::checkpoints::Fallback;
+use ringrift_core::queue::checkpoints::{Fallback, FallbackCause};
 
 use super::data::{BlobRow, Data};
 use super::{Answer, INVALID, Model, Row, Standing};
@@ -17,8 +17,15 @@ pub(crate) struct Saved {
     pub(crate) tree: BlobId,
     pub(crate) at: u64,
     is_whole: bool,
+    is_after_error: bool,
     passed_over: bool,
     rejected: bool,
+}
+
+impl Saved {
+    fn is_clean(&self) -> bool {
+        self.is_whole && !self.is_after_error
+    }
 }
 
 #[derive(Debug, Clone, Default)]
@@ -30,7 +37,7 @@ pub(crate) struct History {
     last: (Token, u64),
     /// Item and end.
     wait: Option<(u64, u64)>,
-    pub(crate) fallback: Option<Fallback>,
+    pub(crate) fallback: Option<(Fallback, FallbackCause)>,
 }
 
 impl History {
@@ -55,7 +62,19 @@ impl History {
     }
 
     pub(super) fn live(&self, data: &Data) -> Vec<BlobId> {
-        self.current().into_iter().chain(self.usable(data).map(|it| it.tree)).collect()
+        let usable = self.usable(data).map(|it| it.tree);
+        self.current().into_iter().chain(usable).chain(self.reserve()).collect()
+    }
+
+    fn candidates(&self) -> Vec<Saved> {
+        self.kept.iter().copied().filter(|saved| !saved.passed_over && !saved.rejected).collect()
+    }
+
+    /// The clean checkpoint behind one from an exit with an error.
+    fn reserve(&self) -> Option<BlobId> {
+        let candidates = self.candidates();
+        let clean = candidates.iter().find(|saved| saved.is_clean())?;
+        candidates[0].is_after_error.then_some(clean.tree)
     }
 
     pub(super) fn choose(&mut self, tree: Option<BlobId>) {
@@ -71,6 +90,7 @@ impl History {
         let is_safe = |row: &BlobRow| row.stored || !row.record.holders.is_disjoint(&data.lasting);
         let mut seen = vec![];
         let mut saving = vec![];
+        let reserve = self.reserve();
         for (at, saved) in std::mem::take(&mut self.kept).into_iter().enumerate() {
             let merits = data.get(saved.tree).map(|blob| {
                 [
@@ -80,6 +100,9 @@ impl History {
                 ]
             });
             let mut merits = Vec::from_iter(merits.into_iter().flatten().flatten());
+            if reserve == Some(saved.tree) {
+                merits.push("an old clean checkpoint");
+            }
             merits.retain(|merit| !seen.contains(merit));
             let available = self.kept.iter().filter(|kept| data.is_available(kept.tree)).count();
             let is_recent = at < 3 || available < 3 && data.is_available(saved.tree);
@@ -112,12 +135,14 @@ impl Model {
         let (token, checkpoint) = match artifact {
             Artifact::Log(copy) => return self.keep_log(id, copy),
             Artifact::Checkpoint { token, checkpoint } => (token, checkpoint),
+            Artifact::CheckpointAfterError { token, checkpoint } => (token, Some(checkpoint)),
         };
+        let is_after_error = matches!(artifact, Artifact::CheckpointAfterError { .. });
         self.reinstate(id, token);
         match (self.held(id, token), checkpoint) {
             (Err(refused), _) => return refused,
             (Ok(_), Some(new)) if self.data.get(new.tree).is_none() => return INVALID,
-            (Ok(at), Some(new)) => self.save(self.rows[at].key(), token, new),
+            (Ok(at), Some(new)) => self.save(self.rows[at].key(), token, new, is_after_error),
             (Ok(_), None) => {}
         }
         Answer::Done
@@ -140,12 +165,19 @@ impl Model {
         Answer::Done
     }
 
-    fn save(&mut self, key: Key, token: Token, new: Checkpoint) {
-        let Checkpoint { tree, sequence, is_whole } = new;
+    fn save(&mut self, key: Key, token: Token, new: Checkpoint, mut is_after_error: bool) {
+        let Checkpoint { tree, sequence, mut is_whole } = new;
+        is_whole |= is_after_error;
         if self.histories.iter().all(|it| it.key != key) {
             self.histories.push(History { key: key.clone(), ..History::default() });
         }
         let history = self.histories.iter_mut().find(|it| it.key == key).expect("just added");
+        if self.format >= 12
+            && let Some(same) = history.kept.iter().find(|saved| saved.tree == tree)
+        {
+            is_whole = same.is_whole;
+            is_after_error = same.is_after_error;
+        }
         let is_overtaken = history.last.0 == token && sequence < history.last.1;
         if is_overtaken || !is_whole && history.usable(&self.data).is_some_and(|it| it.is_whole) {
             return;
@@ -153,7 +185,14 @@ impl Model {
         history.last = (token, sequence);
         history.wait = None;
         history.kept.retain(|it| self.format >= 11 && it.tree != tree && !it.rejected);
-        let saved = Saved { tree, at: self.now, is_whole, passed_over: false, rejected: false };
+        let saved = Saved {
+            tree,
+            at: self.now,
+            is_whole,
+            is_after_error,
+            passed_over: false,
+            rejected: false,
+        };
         history.kept.insert(0, saved);
         self.reached.extend(history.trim(&self.data));
     }
@@ -183,10 +222,40 @@ impl Model {
             saved.passed_over = saved.passed_over && !is_back || missed.contains(&saved.tree);
         }
         let fallback = Fallback { lost: *missed.first()?, to };
-        history.fallback = Some(fallback);
+        history.fallback = Some((fallback, FallbackCause::Lost));
         self.reached.push(if to.is_some() { "a fallback" } else { "a fallback to nothing" });
         self.tell(Event::CheckpointLost { work_id: WorkId(id), fallback });
         None
+    }
+
+    /// Gives up the checkpoint of a failed attempt unless it is clean. Returns whether it did.
+    pub(super) fn distrust(&mut self, at: usize) -> bool {
+        let key = self.rows[at].key();
+        let Some(history) = self.histories.iter_mut().find(|history| history.key == key) else {
+            return false;
+        };
+        let candidates = history.candidates();
+        if self.format < 12 || candidates.first().is_none_or(Saved::is_clean) {
+            return false;
+        }
+        let lost = candidates[0].tree;
+        let clean = candidates.iter().find(|saved| saved.is_clean()).map(|saved| saved.tree);
+        let from_lost = history.kept.iter_mut().skip_while(|saved| saved.tree != lost);
+        for saved in from_lost.take_while(|saved| Some(saved.tree) != clean) {
+            if !saved.is_clean() && (clean.is_some() || saved.tree == lost) {
+                saved.rejected = true;
+                saved.passed_over = false;
+            }
+        }
+        let fallback = Fallback { lost, to: history.current() };
+        history.fallback = Some((fallback, FallbackCause::Torn));
+        self.reached.push(if clean.is_some() {
+            "a torn checkpoint"
+        } else {
+            "no clean checkpoint"
+        });
+        self.tell(Event::CheckpointTorn { work_id: WorkId(self.rows[at].id), fallback });
+        true
     }
 
     pub(super) fn wake(&mut self, cause: &'static str) {

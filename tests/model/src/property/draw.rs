@@ -205,8 +205,15 @@ impl Dice<'_> {
         if self.one_in(4) {
             return Command::Release { work_id, token, delay: Span(0) };
         }
+        if self.one_in(10) {
+            return Command::Fail { work_id, token, error: "torn".into(), retry: self.one_in(2) };
+        }
         let sequence = self.state.log.len() as u64 + self.below::<u64>(3);
         let new = Checkpoint { tree, sequence, is_whole: !self.one_in(6) };
+        if self.one_in(3) {
+            let artifact = Artifact::CheckpointAfterError { token, checkpoint: new };
+            return Command::Keep { work_id, artifact };
+        }
         let checkpoint = (!self.one_in(20)).then_some(new);
         Command::Keep { work_id, artifact: Artifact::Checkpoint { token, checkpoint } }
     }

@@ -188,3 +188,28 @@ async fn times_and_links_survive_a_call_and_an_eviction() {
     assert_eq!(fleet.until("logs long", "").await, "1000.5\n1000.5\nold/net\nold\n");
     fleet.cluster.stop().await;
 }
+
+#[tokio::test]
+async fn a_torn_checkpoint_costs_no_attempt_and_the_directory_keeps_its_path() {
+    let fleet = Fleet::start(1, &[]).await;
+    let script = r#"
+        realpath "$RINGRIFT_CHECKPOINT" >> paths
+        case $(cat "$state" 2>/dev/null) in
+            whole) echo "resumed on $RINGRIFT_NODE with port $RINGRIFT_FREE_PORT"; exit;;
+            torn) exit 1;;
+        esac
+        echo whole >"$state"; store; echo torn >"$state"
+        trap 'exit 1' TERM; touch begun; await never"#;
+    fleet.submit("--attempts 1", script).await;
+    fleet.file("begun").await;
+    let node = &fleet.cluster.agents[0].node_id;
+    fleet.until(&format!("drain {node} --deadline 1s --wait"), "").await;
+    fleet.until(&format!("undrain {node}"), "").await;
+    fleet.until("wait long", "").await;
+    let log = fleet.until("logs long/0", &format!("resumed on {node} with port ")).await;
+    assert!(log.contains("which may be half-written, and fell back to blake3:"), "{log}");
+    assert!(log.split_whitespace().last().unwrap().parse::<u16>().is_ok(), "{log}");
+    let paths = fleet.file("paths").await;
+    let first = paths.lines().next().unwrap();
+    assert_eq!(Vec::from_iter(paths.lines()), [first; 3]);
+}

@@ -74,6 +74,7 @@ impl Told {
             | Event::NodeCame { .. }
             | Event::HealthChanged(_)
             | Event::CheckpointLost { .. }
+            | Event::CheckpointTorn { .. }
             | Event::BudgetReached { .. }
             | Event::DataAlarm(_)
             | Event::PairDiffers { .. }

@@ -1,6 +1,6 @@
 //! An evicted attempt that leaves checkpoints and a log, and their loss.
 
-use ringrift_core::command::Command;
+use ringrift_core::command::{Command, FORMAT_12};
 use ringrift_core::data::{Alarm, BlobId, DataChange};
 use ringrift_core::event::{DamagePlace, Incident};
 use ringrift_core::fixtures::job;
@@ -55,6 +55,23 @@ impl Story {
             self.act(Command::ChangeData(change));
         }
         self.act(Command::Claim(claimer("evicted")));
+    }
+
+    pub(super) fn torn_checkpoint(&mut self) {
+        if self.machine.format() < FORMAT_12 {
+            return;
+        }
+        let tree = BlobId([0xc9; 32]);
+        let hold = DataChange::Hold { node: name("node-a"), blobs: vec![(tree, 9)] };
+        self.act(Command::ChangeData(hold));
+        self.add(item("torn"));
+        let (work_id, token) = self.claim("torn");
+        let checkpoint = Checkpoint { tree, sequence: 7, is_whole: true };
+        let artifact = Artifact::CheckpointAfterError { token, checkpoint };
+        self.act(Command::Keep { work_id, artifact });
+        self.act(Command::Release { work_id, token, delay: Span(0) });
+        let (work_id, token) = self.claim("torn");
+        self.act(Command::Fail { work_id, token, error: "EOFError".into(), retry: true });
     }
 
     pub(super) fn damage(&mut self) {

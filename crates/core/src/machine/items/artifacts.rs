@@ -10,6 +10,7 @@ use crate::limits;
 use crate::machine::state::history::KeptLog;
 use crate::machine::{Machine, invalid};
 use crate::queue::artifact::{Artifact, LogCopy};
+use crate::queue::checkpoints::CheckpointSource;
 
 /// Oldest counts of starts among which one of an ended item is sought to make room.
 const COUNTS_SCANNED_MAX: usize = 1_000;
@@ -55,9 +56,15 @@ impl Machine {
             Artifact::Checkpoint { token, checkpoint } => {
                 self.held_under(id, token)?;
                 let Some(checkpoint) = checkpoint else { return Ok(Reply::Done) };
-                let reply = self.keep_checkpoint(id, token, checkpoint)?;
+                self.keep_checkpoint(id, token, checkpoint, CheckpointSource::of(checkpoint))?;
                 self.note_checkpoint(id, token);
-                Ok(reply)
+                Ok(Reply::Done)
+            }
+            Artifact::CheckpointAfterError { token, checkpoint } => {
+                self.held_under(id, token)?;
+                self.keep_checkpoint(id, token, checkpoint, CheckpointSource::Error)?;
+                self.note_checkpoint(id, token);
+                Ok(Reply::Done)
             }
             Artifact::Log(copy) => self.keep_log(id, copy),
         }

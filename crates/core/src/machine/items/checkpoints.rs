@@ -4,7 +4,7 @@ use alloc::format;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use crate::command::{FORMAT_11, Refusal, Reply};
+use crate::command::{FORMAT_11, FORMAT_12, Refusal, Reply};
 use crate::data::BlobId;
 use crate::event::Event;
 use crate::id::{RunId, Token, WorkId};
@@ -12,7 +12,9 @@ use crate::limits;
 use crate::machine::state::history::TaskKey;
 use crate::machine::{Machine, invalid};
 use crate::queue::artifact::Checkpoint;
-use crate::queue::checkpoints::{Checkpoints, Fallback, KeptCheckpoint, Resumption};
+use crate::queue::checkpoints::{
+    CheckpointSource, Checkpoints, Fallback, FallbackCause, KeptCheckpoint, Resumption,
+};
 use crate::queue::item::{Item, State};
 
 impl Machine {
@@ -35,9 +37,11 @@ impl Machine {
 
     /// The last time that an item's task started without its newest checkpoint.
     #[must_use]
-    pub fn fallback_of(&self, item: &Item) -> Option<Fallback> {
-        let all = Some(&self.facts.history.fallbacks).filter(|all| !all.is_empty())?;
-        all.get(&TaskKey::of(item)).copied()
+    pub fn fallback_of(&self, item: &Item) -> Option<(Fallback, FallbackCause)> {
+        if self.facts.history.fallbacks.is_empty() {
+            return None;
+        }
+        self.facts.history.last_fallback(&TaskKey::of(item))
     }
 
     /// The checkpoints and the last fallback of a Job's task. They outlast its items.
@@ -46,13 +50,10 @@ impl Machine {
         &self,
         run: &RunId,
         index: u32,
-    ) -> (&[KeptCheckpoint], Option<Fallback>) {
+    ) -> (&[KeptCheckpoint], Option<(Fallback, FallbackCause)>) {
         let history = &self.facts.history;
         let key = TaskKey::OfJob(run.clone(), index);
-        (
-            history.kept.get(&key).map_or(&[], Checkpoints::kept),
-            history.fallbacks.get(&key).copied(),
-        )
+        (history.kept.get(&key).map_or(&[], Checkpoints::kept), history.last_fallback(&key))
     }
 
     /// Most clusters have no checkpoint, and then a claim needs no key.
@@ -79,15 +80,25 @@ impl Machine {
                 return false;
             }
             Some(Resumption::Start(Some(fallback))) => {
-                let fallbacks = Arc::make_mut(&mut self.facts.history.fallbacks);
-                if fallbacks.len() >= limits::CHECKPOINTS_MAX {
-                    fallbacks.pop_first();
-                }
-                fallbacks.insert(key, fallback);
+                self.facts.history.note_fallback(key, fallback, FallbackCause::Lost);
                 self.record(Event::CheckpointLost { work_id: id, fallback });
             }
             Some(Resumption::Start(None)) | None => {}
         }
+        true
+    }
+
+    /// Rejects the checkpoint of a failed attempt if it may be torn. Returns whether it did.
+    pub(super) fn reject_torn_checkpoint(&mut self, id: WorkId) -> bool {
+        if self.facts.format < FORMAT_12 {
+            return false;
+        }
+        let item = self.item(id).filter(|item| self.history_of(item).is_some());
+        let Some(key) = item.map(TaskKey::of) else { return false };
+        let history = Arc::make_mut(&mut self.facts.history.kept).get_mut(&key);
+        let Some(fallback) = history.and_then(Checkpoints::fall_back) else { return false };
+        self.facts.history.note_fallback(key, fallback, FallbackCause::Torn);
+        self.record(Event::CheckpointTorn { work_id: id, fallback });
         true
     }
 
@@ -129,6 +140,7 @@ impl Machine {
         id: WorkId,
         token: Token,
         new: Checkpoint,
+        mut source: CheckpointSource,
     ) -> Result<Reply, Refusal> {
         self.length_of("digest", new.tree)?;
         let key = TaskKey::of(self.item(id).ok_or(Refusal::UnknownWork(id))?);
@@ -145,11 +157,16 @@ impl Machine {
                 format!("has no room: the cluster keeps {most}. Forget failed or cancelled runs");
             return Err(invalid("checkpoint", problem));
         }
+        if self.facts.format >= FORMAT_12
+            && let Some(known) = history.kept.get(&key).and_then(|kept| kept.source_of(new.tree))
+        {
+            source = known;
+        }
         if self.facts.format >= FORMAT_11 {
             Arc::make_mut(&mut history.kept)
                 .entry(key)
-                .and_modify(|it| it.add(token, new, catalog, now))
-                .or_insert_with(|| Checkpoints::new(token, new, now));
+                .and_modify(|it| it.add(token, new, source, catalog, now))
+                .or_insert_with(|| Checkpoints::new(token, new, source, now));
             return Ok(Reply::Done);
         }
         match history.checkpoints.get(&key) {
@@ -169,8 +186,10 @@ impl Machine {
             for (key, (token, only)) in
                 Arc::unwrap_or_clone(core::mem::take(&mut history.checkpoints))
             {
-                Arc::make_mut(&mut history.kept)
-                    .insert(key, Checkpoints::new(token, only, self.facts.now));
+                Arc::make_mut(&mut history.kept).insert(
+                    key,
+                    Checkpoints::new(token, only, CheckpointSource::of(only), self.facts.now),
+                );
             }
         }
     }

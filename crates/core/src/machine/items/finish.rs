@@ -88,6 +88,13 @@ impl Machine {
         let lease = self.heard_from(id, token)?;
         self.note_attempt_end(id, &lease, AttemptEnd::Failed);
         let error = if error.is_empty() { "no reason was given" } else { error };
+        if self.reject_torn_checkpoint(id) {
+            self.put_back(id, Some(clip(error)));
+            if lease.started.is_some() {
+                self.take_attempt_back(id);
+            }
+            return Ok(Reply::Failed { retry_at: Some(self.facts.now) });
+        }
         let exhausted = self.is_exhausted(id);
         if exhausted || !retry {
             let cause = if retry { Cause::AttemptsFailed } else { Cause::Final };

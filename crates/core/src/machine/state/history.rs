@@ -8,8 +8,9 @@ use serde::{Deserialize, Serialize};
 use crate::cow_map::CowMap;
 use crate::data::{BlobId, Catalog};
 use crate::id::{RunId, Token, WorkId};
+use crate::limits;
 use crate::queue::artifact::{Checkpoint, LogCopy};
-use crate::queue::checkpoints::{Checkpoints, Fallback};
+use crate::queue::checkpoints::{Checkpoints, Fallback, FallbackCause};
 use crate::queue::item::Item;
 use crate::queue::work_type::PAIR;
 
@@ -27,6 +28,9 @@ pub(in crate::machine) struct History {
     /// The last fallback of each task. It outlasts the task's success.
     #[serde(skip)]
     pub(in crate::machine) fallbacks: Arc<BTreeMap<TaskKey, Fallback>>,
+    /// From format 12 on, the tasks whose last fallback came after a failure, and not after a loss.
+    #[serde(skip)]
+    pub(in crate::machine) torn: Arc<BTreeMap<TaskKey, ()>>,
 }
 
 /// The owner of a checkpoint. A task of a Job keeps its key when a retry gives it a new item.
@@ -67,6 +71,35 @@ impl History {
         below_format_11.chain(of_histories)
     }
 
+    pub(in crate::machine) fn note_fallback(
+        &mut self,
+        key: TaskKey,
+        fallback: Fallback,
+        cause: FallbackCause,
+    ) {
+        let fallbacks = Arc::make_mut(&mut self.fallbacks);
+        if fallbacks.len() >= limits::CHECKPOINTS_MAX
+            && let Some((oldest, _)) = fallbacks.pop_first()
+        {
+            remove(&mut self.torn, &oldest, &oldest);
+        }
+        fallbacks.insert(key.clone(), fallback);
+        if cause == FallbackCause::Torn {
+            Arc::make_mut(&mut self.torn).insert(key, ());
+        } else {
+            remove(&mut self.torn, &key, &key);
+        }
+    }
+
+    pub(in crate::machine) fn last_fallback(
+        &self,
+        key: &TaskKey,
+    ) -> Option<(Fallback, FallbackCause)> {
+        let cause =
+            if self.torn.contains_key(key) { FallbackCause::Torn } else { FallbackCause::Lost };
+        Some((*self.fallbacks.get(key)?, cause))
+    }
+
     pub(in crate::machine) fn count_start(&mut self, id: WorkId) {
         if let Some(starts) = self.starts.get_mut(&id) {
             *starts = starts.saturating_add(1);
@@ -92,6 +125,7 @@ impl History {
         remove(&mut self.checkpoints, first, last);
         remove(&mut self.kept, first, last);
         remove(&mut self.fallbacks, first, last);
+        remove(&mut self.torn, first, last);
     }
 
     /// Drops the checkpoints and fallbacks of all tasks of a run, and its logs.

@@ -9,7 +9,8 @@
 //! Format 10 adds the reservations of nodes, lapsed claims, the parts and uploads of the catalog, the tasks that were cancelled
 //! on a node, declined runs, pinned files, the history of attempts, the outputs and games of pairs, and extended runs.
 //! Format 11 adds the histories of checkpoints, the safety and grants of blobs, provenance, and stopped tests. Format 12 adds
-//! the times of the cluster's own backups, the blobs that objects name, the UIDs of namespaces, and the accounts of usage.
+//! the times of the cluster's own backups, the blobs that objects name, the UIDs of namespaces, the accounts of usage, and the
+//! tasks whose checkpoints were torn.
 
 use alloc::collections::BTreeMap;
 use alloc::sync::Arc;
@@ -120,6 +121,7 @@ pub(in crate::machine) fn write<S: Serializer>(
             &facts.catalog.wanted,
             &facts.namespaces,
             &facts.accounts,
+            &facts.history.torn,
         ))?;
     }
     parts.end()
@@ -213,8 +215,13 @@ impl<'de> Visitor<'de> for Parts {
         }
         if facts.format >= FORMAT_12 {
             let catalog = Arc::make_mut(&mut facts.catalog);
-            (catalog.own_backups, catalog.wanted, facts.namespaces, facts.accounts) =
-                parts.next_element()?.ok_or_else(|| missing(16))?;
+            (
+                catalog.own_backups,
+                catalog.wanted,
+                facts.namespaces,
+                facts.accounts,
+                facts.history.torn,
+            ) = parts.next_element()?.ok_or_else(|| missing(16))?;
         }
         Arc::make_mut(&mut facts.catalog).rebuild_index();
         Ok(facts)

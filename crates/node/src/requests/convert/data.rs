@@ -3,7 +3,7 @@
 use ringrift_core::data::{Blob, BlobId, Catalog};
 use ringrift_core::id::QueueName;
 use ringrift_core::machine::Machine;
-use ringrift_core::queue::checkpoints::{Fallback, KeptCheckpoint};
+use ringrift_core::queue::checkpoints::{Fallback, FallbackCause, KeptCheckpoint};
 use ringrift_wire::artifact::{CheckpointFallback, CheckpointStatus};
 use ringrift_wire::data::{BlobParts, BlobStatus};
 
@@ -41,6 +41,9 @@ pub(super) fn checkpoints(machine: &Machine, kept: &[KeptCheckpoint]) -> Vec<Che
     all.collect()
 }
 
-pub(super) const fn fallback(Fallback { lost, to }: Fallback) -> CheckpointFallback {
-    CheckpointFallback { lost, checkpoint: to }
+pub(super) fn fallback(
+    Fallback { lost, to }: Fallback,
+    cause: FallbackCause,
+) -> CheckpointFallback {
+    CheckpointFallback { lost, checkpoint: to, torn: cause == FallbackCause::Torn }
 }

@@ -15,7 +15,7 @@ use ringrift_core::health::Absence;
 use ringrift_core::id::WorkId;
 use ringrift_core::machine::{EventPage, Machine};
 use ringrift_core::mode::{ModeChange, ModeState};
-use ringrift_core::queue::checkpoints::Fallback;
+use ringrift_core::queue::checkpoints::{Fallback, FallbackCause};
 use ringrift_core::queue::item::{Cause, Origin};
 use ringrift_core::queue::tenant::QueueSettings;
 use ringrift_core::run::change::RunChange;
@@ -273,7 +273,12 @@ fn data(machine: &Machine, event: &Event) -> Value {
             json!({ "pool": pool, "run_id": run, "games": games })
         }
         Event::RatingsFull { run, problem } => json!({ "run_id": run, "message": problem }),
-        Event::CheckpointLost { work_id, fallback } => fell_back(machine, *work_id, *fallback),
+        Event::CheckpointLost { work_id, fallback } => {
+            fell_back(machine, *work_id, *fallback, FallbackCause::Lost)
+        }
+        Event::CheckpointTorn { work_id, fallback } => {
+            fell_back(machine, *work_id, *fallback, FallbackCause::Torn)
+        }
         Event::BudgetReached { run, budget, spent } => {
             let used = super::usage::budget_status(*budget, *spent, true);
             json!({ "run_id": run, "message": format!("it has used up its budget: {used}") })
@@ -286,10 +291,11 @@ fn data(machine: &Machine, event: &Event) -> Value {
     }
 }
 
-fn fell_back(machine: &Machine, id: WorkId, fallback: Fallback) -> Value {
+fn fell_back(machine: &Machine, id: WorkId, fallback: Fallback, cause: FallbackCause) -> Value {
     let task = task(machine, id);
     let id = id.to_string();
-    let message = format!("{} {}", task.as_ref().unwrap_or(&id), super::data::fallback(fallback));
+    let message =
+        format!("{} {}", task.as_ref().unwrap_or(&id), super::data::fallback(fallback, cause));
     json!({ "work_id": id, "task": task, "lost": fallback.lost, "checkpoint": fallback.to, "message": message })
 }
 

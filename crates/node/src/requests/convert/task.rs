@@ -61,7 +61,7 @@ pub fn task(
         }),
         error,
         checkpoints: data::checkpoints(machine, kept),
-        fallback: fallback.map(data::fallback),
+        fallback: fallback.map(|(fallback, cause)| data::fallback(fallback, cause)),
         upload: record.and_then(|record| Some(record.code_of((*work_id)?)?.snapshot.to_string())),
     }
 }

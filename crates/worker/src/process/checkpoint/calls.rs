@@ -12,7 +12,7 @@ use tokio::io::AsyncWriteExt as _;
 use tokio::net::UnixStream;
 use tokio::sync::{Mutex, oneshot};
 
-use super::{CheckpointDir, CheckpointLink, NewCheckpoint};
+use super::{CheckpointDir, CheckpointLink, NewCheckpoint, Origin};
 
 /// Calls of one task that are accepted at once, such as one of each of its processes.
 const CALLS_MAX: usize = 16;
@@ -76,8 +76,13 @@ impl CheckpointDir {
         // A task that no longer waits may have begun its next checkpoint before the copy.
         keep_waiting(caller).await?;
         let (reply, outcome) = oneshot::channel();
-        let new =
-            NewCheckpoint { files, selection, owner: None, is_whole: true, caller: Some(reply) };
+        let new = NewCheckpoint {
+            files,
+            selection,
+            owner: None,
+            origin: Origin::Clean,
+            caller: Some(reply),
+        };
         uploads.send(new).await.map_err(io::Error::other)?;
         outcome.await.map_err(io::Error::other)
     }

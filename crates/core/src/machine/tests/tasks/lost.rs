@@ -69,6 +69,27 @@ impl Bench {
         Some(first)
     }
 
+    /// Runs an attempt that is evicted, and leaves this step as it exits with an error.
+    fn exit_with_error(&mut self, step: u8) {
+        let (work_id, token) = self.claim("a", 1).pop().unwrap();
+        self.hold_step(step);
+        let checkpoint = Checkpoint { tree: blob(step), sequence: 1, is_whole: true };
+        let artifact = Artifact::CheckpointAfterError { token, checkpoint };
+        self.apply(Command::Keep { work_id, artifact }).unwrap();
+        self.apply(Command::Release { work_id, token, delay: Default::default() }).unwrap();
+    }
+
+    /// Runs an attempt that fails for good. Returns the step that it got, and whether another attempt follows.
+    fn fail_at_once(&mut self) -> (u8, bool) {
+        let (work_id, token) = self.claim("a", 1).pop().unwrap();
+        self.apply(Command::Start { work_id, token }).unwrap();
+        let checkpoint = self.machine.checkpoint_of(self.machine.item(work_id).unwrap());
+        self.apply(Command::Fail { work_id, token, error: "EOFError".into(), retry: false })
+            .unwrap();
+        let goes_on = self.machine.item(work_id).is_some_and(|item| item.attempts == 0);
+        (checkpoint.map_or(0, |tree| tree.0[0]), goes_on)
+    }
+
     fn complete_with_step(&mut self, (work_id, token): (WorkId, Token), step: u8) {
         self.hold_step(step);
         let result = WorkResult { text: format!(r#"{{"net":"{}"}}"#, blob(step)), pair: None };
@@ -101,6 +122,33 @@ fn a_task_waits_for_absent_holders_and_then_falls_back_to_the_newest_safe_checkp
     }
     bench.hold_step(5);
     assert_eq!((bench.attempt_with(&[]), bench.count(EventKind::CheckpointLost)), (Some(5), 1));
+}
+
+#[test]
+fn a_failure_after_an_exit_with_an_error_falls_back_to_the_last_clean_checkpoint_for_free() {
+    let mut bench = with_outputs(1, FORMAT);
+    bench.attempt_with(&[1, 2]);
+    (3..=9).for_each(|step| bench.exit_with_error(step));
+    // An attempt that leaves the directory as it got it does not vouch for it.
+    assert_eq!(bench.attempt_with(&[9]), Some(9));
+    assert!(bench.machine.freeze().live_checkpoints().any(|tree| tree == blob(2)));
+    assert_eq!([bench.fail_at_once(), bench.fail_at_once()], [(9, true), (2, false)]);
+    assert_eq!(bench.count(EventKind::CheckpointLost), 1);
+}
+
+#[test]
+fn without_a_clean_checkpoint_each_failure_gives_up_only_one() {
+    let mut bench = with_outputs(1, FORMAT);
+    (1..=2).for_each(|step| bench.exit_with_error(step));
+    assert_eq!([(); 3].map(|()| bench.fail_at_once()), [(2, true), (1, true), (0, false)]);
+}
+
+#[test]
+fn an_unchanged_directory_stays_clean_after_an_exit_with_an_error() {
+    let mut bench = with_outputs(1, FORMAT);
+    bench.attempt_with(&[1]);
+    bench.exit_with_error(1);
+    assert_eq!(bench.fail_at_once(), (1, false));
 }
 
 #[test]
