@@ -50,6 +50,17 @@ class Trainings(WithFile):
         training.retrain(0)
         self.assertEqual(training.wait(timeout=SECONDS_MAX)["champion"], 2)
 
+    def test_on_policy_models_learn_only_from_the_games_of_their_parents(self):
+        players = 'sorted({name for shard in step.window for name in shard.players}) == [f"g{step.generation - 1}"]'
+        self.edit(("generations=2", "generations=3, on_policy=True"), ('{"parts"', f'{{"own": {players}, "parts"'))
+        training = self.finished({})
+        self.assertEqual([row["own"] for row in list(training.metrics())[1:]], [1, 1, 1])
+        with self.assertRaisesRegex(ringrift.RingRiftError, "lag must be left out with on_policy"):
+            training.update({"lag": 2})
+        training.update({"on_policy": False}, generations=4)
+        training.wait(timeout=SECONDS_MAX)
+        self.assertEqual(list(training.metrics())[-1]["own"], 0)
+
     def test_a_file_in_a_subdirectory_has_its_project_but_no_ignored_files(self):
         self.edit(("import ctypes", "import ctypes, rules"), ("generations=2", "generations=1"))
         (self.directory / "rules.py").touch()

@@ -116,6 +116,10 @@ pub struct TrainingSpec {
     /// none is ended for another.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub share_gpus: bool,
+    /// Each model learns only from the games that it has played itself, as PPO needs. This sets `lag`, `window` and
+    /// `learning.restart_after`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub on_policy: bool,
 }
 
 impl TrainingSpec {

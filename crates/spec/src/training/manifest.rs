@@ -144,6 +144,10 @@ pub struct TrainingSpec {
     /// turns on it, and none is ended for another.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub share_gpus: Option<bool>,
+    /// Each model learns only from the games that it has played itself, as PPO needs. This sets `lag`, `window` and
+    /// `learning.restartAfter`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub on_policy: Option<bool>,
     /// How tasks are interrupted.
     #[serde(flatten)]
     pub interruption: Interruption,

@@ -122,6 +122,9 @@ pub struct TrainingSpec {
     /// The program that turns the window into the trainer's input.
     #[serde(default, skip_serializing_if = "is_default")]
     pub prepare: Option<Box<JobSpec>>,
+    /// Whether each model learns only from its own games. The order, the window and `restart_after` then have fixed values.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub is_on_policy: bool,
 }
 
 /// A generation of another Training.
@@ -413,6 +416,9 @@ impl TrainingSpec {
             return Ok(());
         }
         refuse_if(!self.play.task.persistent, "play.stream", || "needs play.persistent".into())?;
+        refuse_if(self.is_on_policy, "on_policy", || {
+            "cannot hold with play.stream, whose games in flight span several models".into()
+        })?;
         refuse_if(self.league.is_some(), "league", || {
             "must be left out with play.stream: each shard would have one opponent, but games in flight span shards".into()
         })?;
@@ -566,6 +572,7 @@ impl TrainingSpec {
             shares_gpus,
             streams,
             prepare,
+            is_on_policy,
         } = self;
         let of_gate = |GateSpec { contestant: _, play: _, stop: _, mode }: &GateSpec| match mode {
             GateMode::Better => FORMAT_WITH_TRAINING,
@@ -600,6 +607,7 @@ impl TrainingSpec {
             since(FORMAT_12, *shares_gpus),
             since(FORMAT_12, *streams),
             since(FORMAT_12, prepare.is_some()),
+            since(FORMAT_12, *is_on_policy),
         ])
     }
 }

@@ -95,6 +95,7 @@ class Training:
     - `archive`: keeps every shard, model and state in the cluster's object store. By default old ones are deleted.
     - `positions_min`: nothing trains before so many positions have been played or imported.
     - `share_gpus`: the processes of `play`, `train` and `match` fit onto one GPU together, and all stay loaded.
+    - `on_policy`: each model learns only from the games that it has played itself, as PPO needs.
     - `env`: environment variables of all functions.
     - `spec`: any other fields of a Training's spec, such as `{"rating": {"pairs": 50}}`.
     """
@@ -115,6 +116,7 @@ class Training:
         archive: bool = False,
         positions_min: int | None = None,
         share_gpus: bool = False,
+        on_policy: bool = False,
         seed: int = 0,
         queue: str = "default",
         env: Mapping[str, str] | None = None,
@@ -136,6 +138,7 @@ class Training:
         self.archive = archive
         self.positions_min = positions_min
         self.share_gpus = share_gpus
+        self.on_policy = on_policy
         self.seed = seed
         self.queue = queue
         self.env = dict(env or {})
@@ -171,6 +174,8 @@ def check(loop: Training) -> None:
         raise invalid("stream", "takes the place of play; decorate only one function with either")
     if loop.stream.function and loop.league is not None:
         raise invalid("league", "needs play: each shard would have one opponent, but streamed games span shards")
+    if loop.stream.function and loop.on_policy:
+        raise invalid("on_policy", "needs play: streamed games span several models")
     function_of(player_of(loop))
     function_of(loop.train)
     if loop.baselines or GATE_MODES[loop.gate] != "none" or (loop.league or {}).get("prioritized"):

@@ -47,6 +47,7 @@ def request_of(loop: Training, is_bundled: bool, upload: Path | None = None) -> 
         learning=present(on_divergence=loop.on_divergence, positions_min=loop.positions_min) or None,
         archive=loop.archive or None,
         share_gpus=loop.share_gpus or None,
+        on_policy=loop.on_policy or None,
         generation=present(games=loop.games, games_per_shard=loop.games_per_shard),
         initial={"program": program(loop, argv, loop.init.options)} if loop.init.function else {},
         play={**program(loop, argv, player_of(loop).options), **present(stream=True if loop.stream.function else None)},

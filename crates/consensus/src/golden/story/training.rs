@@ -53,6 +53,7 @@ fn start() -> TrainingChange {
         candidate: None,
         archive: false,
         shares_gpus: false,
+        is_on_policy: false,
         streams: false,
         prepare: None,
         positions_to_begin: 0,

@@ -87,6 +87,7 @@ fn spec(order: Order, generations: u32) -> TrainingSpec {
         candidate: None,
         archive: false,
         shares_gpus: false,
+        is_on_policy: false,
         streams: false,
         prepare: None,
         positions_to_begin: 0,

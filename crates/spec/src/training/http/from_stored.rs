@@ -56,13 +56,14 @@ pub fn spec(spec: &TrainingSpec) -> http::TrainingSpec {
         shares_gpus,
         streams,
         ref prepare,
+        is_on_policy,
     } = *spec;
     let shared = &play.task;
     let priority = play.priority;
     let Workspace { cwd, upload, setup, output } = shared.workspace.clone();
     let (order, lag, when) = schedule(order);
     let baselines = test.iter().flat_map(|gate| baselines.iter().map(move |it| baseline(it, gate)));
-    http::TrainingSpec {
+    let mut given = http::TrainingSpec {
         seed,
         seed_bits,
         settings: settings(spec),
@@ -107,7 +108,14 @@ pub fn spec(spec: &TrainingSpec) -> http::TrainingSpec {
         candidate_state: candidate_state.map(String::from),
         archive,
         share_gpus: shares_gpus,
+        on_policy: is_on_policy,
+    };
+    if is_on_policy {
+        given.lag = None;
+        given.window = http::Window::default();
+        given.learning.restart_after = http::Learning::default().restart_after;
     }
+    given
 }
 
 /// The user's own settings.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
-use crate::check::SpecError;
+use crate::check::{Checked, SpecError, refuse_if};
 use crate::data::BlobId;
 use crate::exact::check_depth;
 use crate::gauntlet::http::stop_of;
@@ -18,7 +18,9 @@ use crate::time::{Span, span};
 use crate::training::gate::{Baseline, GateMode, GateSpec};
 use crate::training::http;
 use crate::training::http::TrainingOrder;
-use crate::training::stored::{ForkPoint, ImportedGames, Initial, Order, TrainingSpec, Trigger};
+use crate::training::stored::{
+    ForkPoint, ImportedGames, Initial, Order, TrainingSpec, Trigger, WindowSpec,
+};
 use crate::{job, limits, play};
 
 /// Shards of a generation by default: enough to keep many slots busy, and few enough that their overhead is small.
@@ -62,11 +64,12 @@ pub fn spec(
         candidate_state,
         archive,
         share_gpus,
+        on_policy,
     } = given.clone();
     let [usual, urgent] = priorities(&given);
     let job = |field, program: &_, priority| role(parsers, field, program, &given, priority);
     let gate = gate.map(|gate| gate_of(parsers, id, gate, &given, urgent)).transpose();
-    let spec = TrainingSpec {
+    let mut spec = TrainingSpec {
         seed,
         seed_bits,
         settings: settings_text(&settings)?,
@@ -99,11 +102,33 @@ pub fn spec(
         archive,
         shares_gpus: share_gpus,
         streams: play.stream,
+        is_on_policy: on_policy,
         positions_before: initial.positions_before.unwrap_or(0),
         initial_state: initial.state.as_ref().map(|it| digest("initial.state", it)).transpose()?,
         candidate_state: candidate_state.map(|it| digest("candidate_state", &it)).transpose()?,
     };
+    if on_policy {
+        make_on_policy(&mut spec)?;
+    }
     spec.validate().map(|()| spec).map_err(|error| error.rename(as_given))
+}
+
+/// Players wait for each model, the window has only new games, and the trainer continues from the model that has played them.
+fn make_on_policy(spec: &mut TrainingSpec) -> Checked {
+    let window = WindowSpec { positions_min: 1, positions_max: 1 };
+    let restart_default = http::Learning::default().restart_after;
+    for (field, is_set) in [
+        ("order", matches!(spec.order, Order::Free(_))),
+        ("lag", matches!(spec.order, Order::Lockstep(2..))),
+        ("window", ![window, WindowSpec::default()].contains(&spec.window)),
+        ("learning.restart_after", ![1, restart_default].contains(&spec.restart_after)),
+    ] {
+        refuse_if(is_set, field, || "must be left out with on_policy, which sets it".into())?;
+    }
+    spec.order = Order::Lockstep(0);
+    spec.window = window;
+    spec.restart_after = 1;
+    Ok(())
 }
 
 /// The program in a field.

@@ -46,6 +46,7 @@ impl TrainingSpec {
             candidate_state,
             archive,
             share_gpus,
+            on_policy,
         } = spec;
         Self {
             exact_settings: super::settings::exact(&settings),
@@ -89,6 +90,7 @@ impl TrainingSpec {
             candidate_state,
             archive: archive.then_some(true),
             share_gpus: share_gpus.then_some(true),
+            on_policy: on_policy.then_some(true),
             interruption: Interruption::new(on_disconnect, grace_seconds, sigterm),
             delete_champion: None,
             control,

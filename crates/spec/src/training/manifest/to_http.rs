@@ -52,6 +52,7 @@ impl TrainingSpec {
             candidate_state,
             archive,
             share_gpus,
+            on_policy,
             interruption,
             delete_champion,
             control,
@@ -100,6 +101,7 @@ impl TrainingSpec {
             candidate_state,
             archive: archive.unwrap_or_default(),
             share_gpus: share_gpus.unwrap_or_default(),
+            on_policy: on_policy.unwrap_or_default(),
         })
     }
 }
