@@ -142,6 +142,15 @@ class Program(WithFile):
         )
         self.assertRegex(self.call("try").stdout, "(?s)fast=1  large=1.*leaked=0")
 
+    def test_a_loss_can_have_another_name(self):
+        logs = 'step.log({"train/loss": float("nan")}), step.log({"train/loss": 2})\n    return {"parts"'
+        self.edit(('return {"parts"', logs))
+        self.assertIn("set loss=", self.call("try").stderr)
+        self.edit(('return {"parts"', logs), ("generations=2", 'generations=2, loss="train/loss"'))
+        tried = self.call("try")
+        self.assertNotIn("set loss=", tried.stderr)
+        self.assertRegex(tried.stdout, "loss_overflows=1 .*train/loss=2")
+
     def test_a_trial_warns_of_equal_pairs(self):
         self.assertNotIn("are equal", self.call("try").stderr)
         self.edit(("seat == winner", "seat"))

@@ -237,12 +237,14 @@ impl Planner<'_> {
 
     /// Leads to the model of [`Stage::Init`] or [`Stage::Train`].
     fn model(&self, number: u32, stage: Stage) -> Ruling {
-        let has_state = stage == Stage::Train && self.training.spec_of(stage, number).has_state;
+        let spec = self.training.spec_of(stage, number);
+        let has_state = stage == Stage::Train && spec.has_state;
+        let loss_name = spec.loss_name.as_deref();
         self.of_run(number, stage, |run| {
             if stage == Stage::Train && self.format >= FORMAT_12 && results::is_too_early(run) {
                 return Some(TrainingStep::NotYet);
             }
-            results::trained(run, has_state, self.room_for_metrics(), self.format)
+            results::trained(run, has_state, loss_name, self.room_for_metrics(), self.format)
         })
     }
 

@@ -252,7 +252,7 @@ pub struct Program {
 }
 
 /// How much the trainer trains, and from which model.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct Learning {
     /// Samples to train for each new position, in thousandths.
@@ -266,11 +266,20 @@ pub struct Learning {
     /// The positions that must have been played or imported before the first training.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub positions_min: Option<u64>,
+    /// The trainer's number that is shown as `loss` and checked for divergence, such as `train/loss`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub loss: Option<String>,
 }
 
 impl Default for Learning {
     fn default() -> Self {
-        Self { reuse_milli: 4_000, restart_after: 3, on_divergence: None, positions_min: None }
+        Self {
+            reuse_milli: 4_000,
+            restart_after: 3,
+            on_divergence: None,
+            positions_min: None,
+            loss: None,
+        }
     }
 }
 

@@ -434,6 +434,10 @@ pub struct Learning {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = POSITIONS_MAX))]
     pub positions_min: Option<u64>,
+    /// The trainer's number that is shown as `loss` and checked for divergence, such as `train/loss`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 128))]
+    pub loss: Option<String>,
 }
 
 /// The response to a diverged model.

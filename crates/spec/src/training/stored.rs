@@ -125,6 +125,9 @@ pub struct TrainingSpec {
     /// Whether each model learns only from its own games. The order, the window and `restart_after` then have fixed values.
     #[serde(default, skip_serializing_if = "is_default")]
     pub is_on_policy: bool,
+    /// The trainer's number that counts as its loss, if that is not `loss`.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub loss_name: Option<String>,
 }
 
 /// A generation of another Training.
@@ -521,6 +524,10 @@ impl TrainingSpec {
         )?;
         within("learning.reuse_milli", self.reuse_milli, 1..=u32::MAX)?;
         within("learning.positions_min", self.positions_to_begin, 0..=POSITIONS_MAX)?;
+        if let Some(name) = &self.loss_name {
+            refuse_if(name.is_empty(), "learning.loss", || "must not be empty".into())?;
+            at_most("learning.loss", "bytes", name.len(), limits::NAME_BYTES_MAX)?;
+        }
         within("learning.restart_after", self.restart_after, 1..=u32::MAX)?;
         within("generations", self.generations, 1..=limits::GENERATIONS_MAX)?;
         self.validate_matches()?;
@@ -573,6 +580,7 @@ impl TrainingSpec {
             streams,
             prepare,
             is_on_policy,
+            loss_name,
         } = self;
         let of_gate = |GateSpec { contestant: _, play: _, stop: _, mode }: &GateSpec| match mode {
             GateMode::Better => FORMAT_WITH_TRAINING,
@@ -608,6 +616,7 @@ impl TrainingSpec {
             since(FORMAT_12, *streams),
             since(FORMAT_12, prepare.is_some()),
             since(FORMAT_12, *is_on_policy),
+            since(FORMAT_12, loss_name.is_some()),
         ])
     }
 }

@@ -90,7 +90,8 @@ class Training:
     - `settings`: a dict or a dataclass of JSON values. The functions get it as `step.settings`, with any updates.
     - `gate`: `"not worse"` or `"better"` tests each model against the champion. By default each one is promoted.
     - `league`: shares of the opponents in `play`, such as `{"champion": 30, "earlier": 70, "prioritized": True}`.
-    - `on_divergence`: after a `loss` that is not finite, `"pause"` (the default), `"rollback"` or `"continue"`.
+    - `loss`: the name under which `train` reports its loss, such as `"train/loss"`. The default is `"loss"`.
+    - `on_divergence`: after a loss that is not finite, `"pause"` (the default), `"rollback"` or `"continue"`.
     - `generations`: the last generation, by default 10,000.
     - `archive`: keeps every shard, model and state in the cluster's object store. By default old ones are deleted.
     - `positions_min`: nothing trains before so many positions have been played or imported.
@@ -111,6 +112,7 @@ class Training:
         settings: Any = None,
         gate: str | None = None,
         league: Mapping[str, Any] | None = None,
+        loss: str | None = None,
         on_divergence: str | None = None,
         generations: int | None = None,
         archive: bool = False,
@@ -133,6 +135,7 @@ class Training:
             raise invalid("settings", f"must be a dict or an instance of a dataclass, not {settings!r:.200}") from None
         self.gate = gate
         self.league = league
+        self.loss = loss
         self.on_divergence = on_divergence
         self.generations = generations
         self.archive = archive
@@ -168,6 +171,8 @@ def check(loop: Training) -> None:
         raise invalid("baselines", f'must be a list of names, such as ["mcts"], not {loop.baselines!r}')
     if loop.on_divergence not in ON_DIVERGENCE:
         raise invalid("on_divergence", f'must be "pause", "rollback" or "continue", not {loop.on_divergence!r}')
+    if not isinstance(loop.loss, (str, type(None))):
+        raise invalid("loss", f'must be the name of a number, such as "train/loss", not {loop.loss!r}')
     if not isinstance(loop.league, (Mapping, type(None))):
         raise invalid("league", f'must be a dict, such as {{"champion": 50, "earlier": 50}}, not {loop.league!r}')
     if loop.play.function and loop.stream.function:
@@ -182,6 +187,10 @@ def check(loop: Training) -> None:
         function_of(loop.match)
     if loop.match.function and loop.players not in PLAYERS:
         raise invalid("players", f"must be {PLAYERS[0]} to {PLAYERS[-1]}, not {loop.players!r}")
+
+
+def loss_of(loop: Training) -> str:
+    return str(loop.spec.get("learning", {}).get("loss") or loop.loss or "loss")
 
 
 def player_of(loop: Training) -> Role:

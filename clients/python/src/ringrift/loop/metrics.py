@@ -36,27 +36,27 @@ def add(log: Log, values: Mapping[str, Any]) -> None:
         log[name] = value, count + 1
 
 
-def add_of_trainer(log: Log, values: Mapping[str, float]) -> None:
+def add_of_trainer(log: Log, values: Mapping[str, float], loss: str) -> None:
     """Mixed precision overflows at times, so a loss that is not finite counts only if it is the last one."""
-    if "loss" in values:
+    if loss in values:
         log.pop(LAST_LOSS, None)
-        if not math.isfinite(values["loss"]):
-            log[LAST_LOSS], log[OVERFLOWS] = (values["loss"], 1), (log.get(OVERFLOWS, (0.0, 1))[0] + 1, 1)
-            values = {name: value for name, value in values.items() if name != "loss"}
+        if not math.isfinite(values[loss]):
+            log[LAST_LOSS], log[OVERFLOWS] = (values[loss], 1), (log.get(OVERFLOWS, (0.0, 1))[0] + 1, 1)
+            values = {name: value for name, value in values.items() if name != loss}
     add(log, values)
 
 
-def steps_in(log: Log) -> int:
+def steps_in(log: Log, loss: str) -> int:
     """How often the most frequent name was logged."""
-    losses = log.get("loss", (0, 0))[1] + int(log.get(OVERFLOWS, (0, 0))[0])
+    losses = log.get(loss, (0, 0))[1] + int(log.get(OVERFLOWS, (0, 0))[0])
     return max(losses, *(count for _, count in log.values()))
 
 
-def result_of(role: str, log: Log, returned: object) -> dict[str, float]:
+def result_of(role: str, log: Log, returned: object, loss: str = "loss") -> dict[str, float]:
     """A returned number replaces the logged ones of its name."""
     if LAST_LOSS in log:
         log = dict(log)
-        log["loss"] = log.pop(LAST_LOSS)
+        log[loss] = log.pop(LAST_LOSS)
     if returned is not None:
         if not isinstance(returned, Mapping):
             kind = type(returned).__name__

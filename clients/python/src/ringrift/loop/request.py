@@ -44,7 +44,7 @@ def request_of(loop: Training, is_bundled: bool, upload: Path | None = None) -> 
         on_disconnect="continue",
         settings=plain(loop.settings),
         league=loop.league,
-        learning=present(on_divergence=loop.on_divergence, positions_min=loop.positions_min) or None,
+        learning=present(on_divergence=loop.on_divergence, positions_min=loop.positions_min, loss=loop.loss) or None,
         archive=loop.archive or None,
         share_gpus=loop.share_gpus or None,
         on_policy=loop.on_policy or None,

@@ -13,7 +13,7 @@ from typing import Any, Callable
 
 from ..problem import invalid
 from . import metrics, saved
-from .definition import Role, Training, function_of
+from .definition import Role, Training, function_of, loss_of
 from .request import as_json
 from .settings import plain, typed_like
 from .step import Step, seed_libraries
@@ -115,6 +115,7 @@ class Roles:
         with tempfile.TemporaryDirectory(prefix="ringrift-") as scratch:
             model, state = Path(payload["model"]), Path(payload.get("state_out") or Path(scratch, "state"))
             step = Step("train", resumed, state=state, **fields, **games_of(payload))
+            step._loss = loss_of(self._loop)
             step._curves = Path(payload["curves"]) if "curves" in payload else None
             state.mkdir(parents=True, exist_ok=True)
             if resumed:
@@ -191,7 +192,7 @@ def produce(role: Role, step: Step, *model: Any) -> dict[str, float]:
         beside = ", ".join(path.name for path in step.out.parent.glob(f"{step.out.name}.*"))
         found = f", but {beside} beside it" if beside else ""
         raise invalid(role.name, f'saved no file in the directory step.out{found}; write to step.out / "NAME"')
-    return metrics.result_of(role.name, step._log, returned)
+    return metrics.result_of(role.name, step._log, returned, step._loss)
 
 
 def game_of(returned: Any, players: int) -> dict[str, Any]:

@@ -74,6 +74,7 @@ class Step:
         vars(self).update(fields)
         self._role, self._resumed = role, resumed
         self._log: metrics.Log = {}
+        self._loss = "loss"
         self._parts = 0
         self._champion: Callable[[], tuple[Any, str]] | None = None
         self._curves: Path | None = None
@@ -94,9 +95,12 @@ class Step:
         if values is not None and not isinstance(values, Mapping):
             raise invalid("step.log", f"needs names, as in step.log(loss=0.5), but got a {type(values).__name__}")
         numbers = dict(metrics.flattened({**(values or {}), **named}))
-        (metrics.add_of_trainer if self._role == "train" else metrics.add)(self._log, numbers)
+        if self._role == "train":
+            metrics.add_of_trainer(self._log, numbers, self._loss)
+        else:
+            metrics.add(self._log, numbers)
         if self._curves and numbers:
-            curves.append(self._curves, {"step": metrics.steps_in(self._log), **numbers})
+            curves.append(self._curves, {"step": metrics.steps_in(self._log, self._loss), **numbers})
 
     def champion(self) -> tuple[Any, str]:
         """The newest champion that has reached this node, as `load` returns it, and its name, such as `"g7"`.

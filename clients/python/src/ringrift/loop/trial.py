@@ -141,7 +141,9 @@ class Trial:
             if prepared.get("not_yet"):
                 return prepared
             files = {"prepared": self._directory / "prepare"}
-        return self._step("train", self._spec["train"], model=model, state_out=state_out, **amounts, **files)
+        trained = self._step("train", self._spec["train"], model=model, state_out=state_out, **amounts, **files)
+        warn_of_missing_loss(trained, self._spec.get("learning", {}).get("loss"))
+        return trained
 
     def _match(self, sides: dict[str, str]) -> None:
         gate, began, names = self._spec["gate"], time.monotonic(), list(sides)
@@ -163,6 +165,15 @@ class Trial:
         if "g0" in sides and pairs[1:] == pairs[:-1]:
             advice = "let the games depend on their seed, and report their moves"
             print(f"warning: all {len(pairs)} pairs of g1 against g0 are equal; {advice}", file=sys.stderr)
+
+
+def warn_of_missing_loss(trained: Mapping[str, Any], chosen: str | None) -> None:
+    """A trainer may have no loss at all, but one under another name would go unchecked."""
+    similar = [name for name in trained if "loss" in name.lower() and not name.startswith(("holdout_", "loss_ppm"))]
+    if (chosen or "loss") in trained or trained.get("not_yet") or not (chosen or similar):
+        return
+    advice = f'; set loss="{similar[0]}" in the Training, or another name' if similar else ""
+    print(f"warning: train reports no {chosen or 'loss'!r}, so a divergence would pass{advice}", file=sys.stderr)
 
 
 def show(role: str, began: float, *details: str) -> None:

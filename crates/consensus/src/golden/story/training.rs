@@ -54,6 +54,7 @@ fn start() -> TrainingChange {
         archive: false,
         shares_gpus: false,
         is_on_policy: false,
+        loss_name: None,
         streams: false,
         prepare: None,
         positions_to_begin: 0,

@@ -88,6 +88,7 @@ fn spec(order: Order, generations: u32) -> TrainingSpec {
         archive: false,
         shares_gpus: false,
         is_on_policy: false,
+        loss_name: None,
         streams: false,
         prepare: None,
         positions_to_begin: 0,

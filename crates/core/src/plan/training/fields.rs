@@ -44,6 +44,18 @@ impl ResultFields {
         self.0.get(name)?.as_str()?.parse().ok()
     }
 
+    /// Lets the number with this path count as `loss`, if there is one.
+    pub(super) fn take_as_loss(&mut self, path: &str) {
+        let nested = || {
+            let (outer, inner) = path.split_once('/')?;
+            self.0.get(outer)?.pointer(&format!("/{inner}"))
+        };
+        if let Some(loss) = self.0.get(path).or_else(nested).cloned() {
+            self.0.insert("loss".into(), loss);
+            self.0.remove("loss_ppm");
+        }
+    }
+
     /// The models that a streaming player names.
     pub(super) fn models(&self) -> Option<Vec<u32>> {
         model_numbers(self.0.get(MODELS_FIELD)?)

@@ -124,10 +124,14 @@ pub(super) fn is_too_early(run: &Run) -> bool {
 pub(super) fn trained(
     run: &Run,
     has_state: bool,
+    loss_name: Option<&str>,
     room: Option<usize>,
     format: u16,
 ) -> Option<TrainingStep> {
-    let (_, Printed { output, took: cost, fields, .. }) = tasks(run)?.pop_first()?;
+    let (_, Printed { output, took: cost, mut fields, .. }) = tasks(run)?.pop_first()?;
+    if let Some(name) = loss_name {
+        fields.take_as_loss(name);
+    }
     let loss_ppm = fields.finite("loss_ppm").map(|loss| loss as u64);
     let holdout_loss_ppm = fields.finite("holdout_loss_ppm").map(|loss| loss as u64);
     let state = if has_state { Some(fields.blob(STATE)?) } else { None };

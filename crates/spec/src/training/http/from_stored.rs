@@ -57,6 +57,7 @@ pub fn spec(spec: &TrainingSpec) -> http::TrainingSpec {
         streams,
         ref prepare,
         is_on_policy,
+        ref loss_name,
     } = *spec;
     let shared = &play.task;
     let priority = play.priority;
@@ -95,6 +96,7 @@ pub fn spec(spec: &TrainingSpec) -> http::TrainingSpec {
             restart_after,
             on_divergence,
             positions_min: Some(positions_to_begin).filter(|count| *count > 0),
+            loss: loss_name.clone(),
         },
         gate: test.clone().map(|it| gate(it, play)),
         rating: http::RatingSpec {

@@ -179,7 +179,7 @@ impl From<http::Window> for Window {
 
 impl From<http::Learning> for Learning {
     fn from(
-        http::Learning { reuse_milli, restart_after, on_divergence, positions_min }: http::Learning,
+        http::Learning { reuse_milli, restart_after, on_divergence, positions_min, loss }: http::Learning,
     ) -> Self {
         let on_divergence = on_divergence.map(|it| match it {
             http::OnDivergence::Pause => OnDivergence::Pause,
@@ -191,6 +191,7 @@ impl From<http::Learning> for Learning {
             restart_after: Some(restart_after),
             on_divergence,
             positions_min,
+            loss,
         }
     }
 }

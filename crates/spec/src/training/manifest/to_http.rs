@@ -246,12 +246,13 @@ impl Window {
 
 impl Learning {
     fn into_http(self) -> http::Learning {
-        let Self { reuse_milli, restart_after, on_divergence, positions_min } = self;
+        let Self { reuse_milli, restart_after, on_divergence, positions_min, loss } = self;
         let default = http::Learning::default();
         http::Learning {
             reuse_milli: reuse_milli.unwrap_or(default.reuse_milli),
             restart_after: restart_after.unwrap_or(default.restart_after),
             positions_min,
+            loss,
             on_divergence: on_divergence.map(|it| match it {
                 OnDivergence::Pause => http::OnDivergence::Pause,
                 OnDivergence::Rollback => http::OnDivergence::Rollback,

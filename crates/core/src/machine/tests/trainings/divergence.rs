@@ -25,6 +25,24 @@ fn retrain(world: &mut Loop, model: u32, drops_games: bool) -> &Training {
 }
 
 #[test]
+fn a_loss_of_another_name_is_shown_and_checked() {
+    for [finite, infinite] in [
+        [r#","train/loss":0.5"#, r#","train/loss":"NaN","loss":1"#],
+        [r#","train":{"loss":0.5}"#, r#","train":{"loss":"Infinity"}"#],
+    ] {
+        let loss_name = Some("train/loss".into());
+        let mut spec = TrainingSpec { loss_name, ..spec(Order::Lockstep(0), 6) };
+        spec.gate.as_mut().unwrap().mode = GateMode::None;
+        let mut world = Loop::new(spec, 1);
+        world.reports[1] = finite;
+        world.until(|training| training.settled == 2);
+        assert_eq!(world.training().generation(2).unwrap().losses()[0], Some(0.5));
+        world.reports[1] = infinite;
+        assert_eq!(world.rest().diverged(), Some(3));
+    }
+}
+
+#[test]
 fn a_diverged_model_pauses_the_training_and_never_plays() {
     for seed in 0..10 {
         let mut world = diverged(None, 6, seed, FORMAT);
