@@ -23,6 +23,9 @@ pub(super) struct Note {
     pub(super) work_type: String,
     /// Whether the item belongs to a run.
     pub(super) is_of_run: bool,
+    /// The index of its task, if that is a Job's.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) index: Option<u32>,
     /// Its run, if the program may reply with bytes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) run_of_bytes: Option<String>,
@@ -66,6 +69,17 @@ pub(super) struct Note {
     pub(super) batch: Vec<Option<[Vec<u8>; 2]>>,
 }
 
+impl Note {
+    /// Names its task in all attempts. A retry gives the task of a Job another item.
+    pub(super) fn task(&self) -> String {
+        let run = self.account.as_ref().and_then(|account| account.run.as_ref());
+        match run.zip(self.index) {
+            Some((run, index)) => format!("{run}/{index}"),
+            None => self.work_id.to_string(),
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -75,6 +89,7 @@ mod tests {
         let text = r#"{"work_id":42,"token":"0.3.1042.7","work_type":"process","is_of_run":true,"attempt":1,
             "timeout":{"secs":600,"nanos":0},"begun":{"secs":9,"nanos":5},"scratch":"/spool/attempts/w42"}"#;
         let note = Note {
+            index: None,
             run_of_bytes: None,
             work_id: WorkId(42),
             token: "0.3.1042.7".to_owned(),

@@ -332,7 +332,7 @@ pub async fn resume(
     deadline: Deadline,
     stop: impl Future<Output = Duration> + Send,
 ) -> Finished {
-    if let Err(error) = returned.supervisor.open_checkpoint(&attempt.supervisors) {
+    if let Err(error) = returned.supervisor.open_checkpoint(attempt) {
         tracing::warn!(%error, "an adopted task cannot store checkpoints");
     }
     supervise(attempt, Child::new(returned.supervisor, attempt), deadline, stop).await

@@ -6,7 +6,7 @@
 //! attempts/w42@0.3.1042.7/ temporary folder of a running attempt
 //! attempts/w42@0.3.1042.7+out/ the files that it must write
 //! bin/ringrift             a link to the agent, if the node lacks the CLI
-//! checkpoints/             the checkpoint directories of running tasks
+//! checkpoint*/             the checkpoint directories of running tasks, and links to them
 //! leashes.sock             where programs of an earlier agent find this one
 //! python/                  the installer of environments, and `ringrift` for uploaded scripts
 //! results/w42.0.3.1042.7.json the file in its RINGRIFT_RESULT

@@ -327,16 +327,17 @@ pub(super) async fn run(
     let _watched = underway.as_ref().and_then(|_| prepared.attempt.watch());
     let _in_use = context.runners.workspaces.pin(&prepared.note.workspaces);
     prepared.equip_resident(context.runners);
-    let Prepared { item, attempt, note: Note { work_id, .. }, .. } = &mut prepared;
+    let Prepared { item, attempt, note, .. } = &mut prepared;
+    let work_id = note.work_id;
     tracing::debug!(%work_id, work_type = item.work_type, "attempt started");
     let deadline = holding.deadline(context.reporter.timing());
     let on_gpu = context.runners.gpu_tasks.begin(item);
-    let uploads = Uploads::begin(*work_id, attempt, &holding, context);
+    let uploads = Uploads::begin(note, attempt, &holding, context);
     let running = async {
         let keeps_runner = attempt.keeps_programs()
             && item.work_type == PAIR
             && item.config.get("payload").is_some();
-        let stop = stop(*work_id, item.run_id.is_some(), keeps_runner, &holding, context.reporter);
+        let stop = stop(work_id, item.run_id.is_some(), keeps_runner, &holding, context.reporter);
         match underway {
             None => process::run(attempt, deadline, stop).await,
             Some(underway) => underway.finish(attempt, deadline, stop).await,
@@ -443,8 +444,7 @@ pub(super) async fn go_on(
     let work_id = note.work_id;
     let mut attempt = runners.noted(&note);
     let _watched = attempt.watch();
-    let uploads =
-        Uploads::begin(work_id, &mut attempt, &holding, TaskContext { runners, reporter });
+    let uploads = Uploads::begin(&note, &mut attempt, &holding, TaskContext { runners, reporter });
     let secrets = TaskSecrets::read(&runners.secrets_dir, &note.secrets).await;
     let deadline = holding.deadline(reporter.timing());
     let stop = stop(work_id, note.is_of_run, false, &holding, reporter);

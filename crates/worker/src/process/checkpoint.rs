@@ -1,16 +1,18 @@
 //! The checkpoint directories of running tasks.
 //!
 //! ```text
-//! checkpoints/4711/checkpoint   RINGRIFT_CHECKPOINT of the task under the supervisor with this process id
-//! checkpoints/4711/agent.sock   where that task asks for a checkpoint
-//! checkpoints/4711/stream       RINGRIFT_STREAM of its streaming player, which outlasts the tasks
-//! checkpoints/staged-7          a checkpoint on its way to or from the cluster
+//! checkpoint-directories/9f3c/checkpoint   RINGRIFT_CHECKPOINT of the task under one supervisor
+//! checkpoint-directories/9f3c/agent.sock   where that task asks for a checkpoint
+//! checkpoint-directories/9f3c/stream       RINGRIFT_STREAM of its streaming player, which outlasts the tasks
+//! checkpoints/staged-7                     a checkpoint on its way to or from the cluster
 //! ```
 //!
 //! A supervisor runs one task at a time, so its tasks share one path. A persistent program can therefore keep the variable, and
-//! a task that ignores it costs no new directory.
+//! a task that ignores it costs no new directory. A task that has a checkpoint and has not succeeded takes the path along, for
+//! its next attempt on this node.
 
 mod calls;
+mod places;
 
 use std::fs::{self, File, Permissions};
 use std::io;
@@ -27,6 +29,7 @@ use rustix::process::Signal;
 use tokio::net::UnixListener;
 use tokio::sync::{mpsc, oneshot};
 
+use self::places::Places;
 use super::ending::Ending;
 use super::trash::Trash;
 
@@ -37,6 +40,7 @@ const SIGNAL_EXIT_BASE: i32 = 128;
 #[derive(Debug)]
 pub(crate) struct CheckpointRoot {
     path: PathBuf,
+    places: Places,
     trash: Trash,
     /// The user and group id of tasks, if they are not the agent's.
     pub(crate) owner: Option<(u32, u32)>,
@@ -54,6 +58,8 @@ pub(crate) struct Staged {
 /// Connects an attempt with the stored checkpoints of its task. With the default, it has none and can store none.
 #[derive(Debug, Clone, Default)]
 pub struct CheckpointLink {
+    /// Names its task in all attempts and retries.
+    pub(crate) task: String,
     /// The checkpoint that it starts with.
     pub(crate) restored: Option<Arc<Staged>>,
     /// A line for its log, if a newer checkpoint is lost.
@@ -88,10 +94,13 @@ pub(crate) enum Origin {
 #[derive(Debug)]
 pub(super) struct CheckpointDir {
     root: Arc<CheckpointRoot>,
+    supervisor: u32,
     pub(super) path: PathBuf,
     listener: UnixListener,
     has_task: AtomicBool,
     has_stream: AtomicBool,
+    /// Whether a checkpoint of an unfinished task may name this path.
+    is_reserved: AtomicBool,
 }
 
 impl CheckpointRoot {
@@ -102,15 +111,15 @@ impl CheckpointRoot {
         owner: Option<(u32, u32)>,
         tasks_outlive_agent: bool,
     ) -> io::Result<Arc<Self>> {
-        fs::create_dir_all(&path)?;
-        fs::set_permissions(&path, Permissions::from_mode(0o711))?;
-        for entry in fs::read_dir(&path)? {
-            let entry = entry?;
-            if !Path::new("/proc").join(entry.file_name()).exists() {
-                trash.take_now(&entry.path())?;
-            }
-        }
-        Ok(Arc::new(Self { path, trash, owner, tasks_outlive_agent, staged: AtomicU64::new(0) }))
+        let places = Places::open(path.clone(), trash.clone())?;
+        Ok(Arc::new(Self {
+            path,
+            places,
+            trash,
+            owner,
+            tasks_outlive_agent,
+            staged: AtomicU64::new(0),
+        }))
     }
 
     /// Reserves a path that does not exist yet.
@@ -119,9 +128,30 @@ impl CheckpointRoot {
         Staged { path: self.path.join(format!("staged-{number}")), trash: self.trash.clone() }
     }
 
-    /// Listens for the tasks of a supervisor. Their directory keeps its files, since the supervisor may be an adopted one.
-    pub(super) fn directory_of(self: &Arc<Self>, supervisor: u32) -> io::Result<CheckpointDir> {
-        let parent = self.path.join(supervisor.to_string());
+    /// The directory that an attempt must get, since its task has stored a checkpoint there.
+    pub(super) fn former_place(&self, link: &CheckpointLink) -> Option<PathBuf> {
+        link.restored.as_ref()?;
+        self.places.of_task(&link.task)
+    }
+
+    /// Listens for the tasks of a supervisor, in a new directory.
+    pub(super) fn new_directory(
+        self: &Arc<Self>,
+        supervisor: u32,
+        wanted: Option<&Path>,
+    ) -> io::Result<CheckpointDir> {
+        self.listen(supervisor, self.places.assign(supervisor, wanted)?)
+    }
+
+    /// Listens for the task of a supervisor that an earlier agent has started.
+    pub(super) fn adopted_directory(
+        self: &Arc<Self>,
+        supervisor: u32,
+    ) -> io::Result<CheckpointDir> {
+        self.listen(supervisor, self.places.of_adopted(supervisor))
+    }
+
+    fn listen(self: &Arc<Self>, supervisor: u32, parent: PathBuf) -> io::Result<CheckpointDir> {
         fs::create_dir_all(&parent)?;
         fs::set_permissions(&parent, Permissions::from_mode(0o755))?;
         // The full path may be too long for a socket address.
@@ -135,10 +165,12 @@ impl CheckpointRoot {
         let path = parent.join("checkpoint");
         Ok(CheckpointDir {
             root,
+            supervisor,
             path,
             listener,
             has_task: AtomicBool::new(true),
             has_stream: AtomicBool::new(false),
+            is_reserved: AtomicBool::new(false),
         })
     }
 
@@ -160,7 +192,23 @@ impl CheckpointDir {
             self.root.give_to_tasks(&self.path)?;
         }
         self.has_task.store(true, Ordering::Relaxed);
+        if link.restored.is_some() {
+            self.reserve_for(link);
+        }
         Ok(())
+    }
+
+    fn reserve_for(&self, link: &CheckpointLink) {
+        if !self.is_reserved.swap(true, Ordering::Relaxed)
+            && let Some(parent) = self.path.parent()
+        {
+            self.root.places.remember(&link.task, parent);
+        }
+    }
+
+    /// Whether the next attempt of its last task needs the path, so that no other task may get it.
+    pub(super) fn is_reserved(&self) -> bool {
+        self.is_reserved.load(Ordering::Relaxed)
     }
 
     pub(super) fn stream_directory(&self) -> PathBuf {
@@ -185,6 +233,10 @@ impl CheckpointDir {
 
     /// Takes the files of an ended task out, and has them stored if it `is_evicted`.
     pub(super) fn end(&self, link: &CheckpointLink, ending: Option<&Ending>, is_evicted: bool) {
+        let has_succeeded = !is_evicted && ending.and_then(Ending::has_failed) == Some(false);
+        if has_succeeded && self.is_reserved.swap(false, Ordering::Relaxed) {
+            self.root.places.forget(&link.task);
+        }
         // Dropping `files` removes them, so each return discards what it has not passed on.
         let Some(files) = self.take_files() else { return };
         let Some(ending) = ending else { return };
@@ -207,6 +259,7 @@ impl CheckpointDir {
         let owner = self.root.owner.map(|(uid, _gid)| uid);
         let selection = self.selection();
         let checkpoint = NewCheckpoint { files, selection, owner, origin, caller: None };
+        self.reserve_for(link);
         let _closed = uploads.try_send(checkpoint);
     }
 
@@ -244,7 +297,7 @@ impl Drop for CheckpointDir {
     fn drop(&mut self) {
         let is_inherited = self.root.tasks_outlive_agent && *self.has_task.get_mut();
         if !is_inherited && let Some(parent) = self.path.parent() {
-            let _cleared_at_next_start = self.root.trash.take_now(parent);
+            let _cleared_at_next_start = self.root.places.release(self.supervisor, parent);
         }
     }
 }

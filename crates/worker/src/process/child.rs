@@ -156,6 +156,11 @@ impl Child {
             ) if self.supervisor.is_own() => {
                 attempt.supervisors.put_back(self.supervisor);
             }
+            Some(Ending::Failed { .. })
+                if self.supervisor.is_own() && self.supervisor.has_reserved_path() =>
+            {
+                drop(self.supervisor.order(&Order::Kill).await);
+            }
             // An error may last, as those of CUDA do, and no later run would replace this process.
             Some(Ending::Failed { .. } | Ending::Oversized { .. })
                 if self.supervisor.is_own()

@@ -26,6 +26,8 @@ use super::{Attempt, DISCONNECTED_MAX, Interruption, KILL_WAIT_MAX};
 use crate::process_tree::groups_in_session;
 use crate::usage::{Meter, ProgramHandle};
 
+/// The name of a supervisor in lists of processes.
+pub(super) const NAME: &str = "ringrift-leash";
 /// Idle residents end when less than this part of the memory is free.
 const MEMORY_SPARE_PART: u64 = 10;
 
@@ -159,6 +161,10 @@ impl Supervisors {
 
     /// The supervisor of a persistent program that has the command of this attempt and waits for a task.
     pub(super) fn take_idle(&self, attempt: &Attempt) -> Option<Supervisor> {
+        // A running program cannot get another checkpoint path.
+        if self.former_place(attempt).is_some() {
+            return None;
+        }
         loop {
             let mut supervisor = self.idle().take_for(attempt)?;
             if supervisor.is_ready() {
@@ -166,6 +172,10 @@ impl Supervisors {
             }
             supervisor.tell(&Order::Kill);
         }
+    }
+
+    fn former_place(&self, attempt: &Attempt) -> Option<PathBuf> {
+        self.checkpoints.as_ref()?.former_place(&attempt.checkpoint)
     }
 
     /// Ends the persistent program of an attempt that no other task will follow.
@@ -256,6 +266,7 @@ impl Supervisors {
     /// Keeps a supervisor for the next program. The one before has ended, with all its processes.
     pub(super) fn put_back(&self, mut supervisor: Supervisor) {
         supervisor.checkpoint.iter().for_each(|directory| directory.end_stream());
+        supervisor.checkpoint.take_if(|directory| directory.is_reserved());
         supervisor.group = None;
         supervisor.shared_memory = None;
         supervisor.port = None;
@@ -294,7 +305,7 @@ impl Supervisor {
         let (ours, theirs) = std::os::unix::net::UnixStream::pair()?;
         ours.set_nonblocking(true)?;
         let process = tokio::process::Command::new(program)
-            .arg0("ringrift-leash")
+            .arg0(NAME)
             .env_clear()
             .current_dir("/")
             .stdin(Stdio::from(OwnedFd::from(theirs)))
@@ -335,18 +346,32 @@ impl Supervisor {
         Some(pid)
     }
 
-    /// Opens its checkpoint directory, unless that was done before.
-    pub(super) fn open_checkpoint(&mut self, supervisors: &Supervisors) -> io::Result<()> {
-        if let (None, Some(root)) = (&self.checkpoint, &supervisors.checkpoints) {
-            let pid = self.any_pid().ok_or(io::ErrorKind::NotConnected)?;
-            self.checkpoint = Some(Arc::new(root.directory_of(pid)?));
+    /// Opens its checkpoint directory, unless it has one that the attempt can use.
+    pub(super) fn open_checkpoint(&mut self, attempt: &Attempt) -> io::Result<()> {
+        let Some(root) = &attempt.supervisors.checkpoints else { return Ok(()) };
+        let former = root.former_place(&attempt.checkpoint);
+        if self.checkpoint.is_some() && former.is_none() {
+            return Ok(());
         }
+        self.checkpoint = None;
+        let pid = self.any_pid().ok_or(io::ErrorKind::NotConnected)?;
+        let directory = if self.is_own() {
+            root.new_directory(pid, former.as_deref())?
+        } else {
+            root.adopted_directory(pid)?
+        };
+        self.checkpoint = Some(Arc::new(directory));
         Ok(())
+    }
+
+    /// Whether its checkpoint path belongs to a task that will have another attempt.
+    pub(super) fn has_reserved_path(&self) -> bool {
+        self.checkpoint.as_ref().is_some_and(|directory| directory.is_reserved())
     }
 
     /// Prepares its checkpoint directory for an attempt. On an error the supervisor ends.
     pub(super) fn ready_for(mut self, attempt: &Attempt) -> io::Result<Self> {
-        let opened = self.open_checkpoint(&attempt.supervisors);
+        let opened = self.open_checkpoint(attempt);
         let begin = |()| self.checkpoint.iter().try_for_each(|it| it.begin(&attempt.checkpoint));
         opened.and_then(begin).inspect_err(|_| self.tell(&Order::Kill))?;
         Ok(self)

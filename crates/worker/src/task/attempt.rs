@@ -22,6 +22,16 @@ use crate::{games, secrets, threads};
 /// A Job with this variable would like to reply with bytes.
 const BYTES_VARIABLE: &str = "BYTES_OF_RINGRIFT";
 
+/// The index that a task is told.
+pub(super) fn index_of(item: &work::WorkItem, env: &BTreeMap<String, String>) -> Option<u32> {
+    if let Some(index) = env.get("RINGRIFT_INDEX") {
+        return index.parse().ok();
+    }
+    let payload = item.config.get("payload")?;
+    // A parameter may have taken the name.
+    payload.get("task.index").or_else(|| payload.get("index"))?.json().parse().ok()
+}
+
 impl Runners {
     /// The program of an item, and its standard input. The program is persistent if it has a payload.
     fn program(
@@ -96,6 +106,7 @@ impl Runners {
             token: token.to_owned(),
             work_type: item.work_type.clone(),
             is_of_run: item.run_id.is_some(),
+            index: if item.work_type == PROCESS { index_of(item, &env) } else { None },
             run_of_bytes: self.offer_bytes(item, &mut env),
             attempt: item.last_start().saturating_add(1),
             timeout,
@@ -142,22 +153,7 @@ impl Runners {
     ) -> Option<Echo> {
         let is_json = self.pod.as_ref()?.logs_json;
         let run = item.run_id.as_deref().unwrap_or_default();
-        let of_line = || {
-            let payload = item.config.get("payload")?;
-            // A parameter may have taken the name.
-            payload
-                .get("task.index")
-                .or_else(|| payload.get("index"))?
-                .json()
-                .parse::<u32>()
-                .ok()
-                .map(|it| it.to_string())
-        };
-        let index = env
-            .get("RINGRIFT_INDEX")
-            .cloned()
-            .or_else(of_line)
-            .filter(|it| it.parse::<u32>().is_ok());
+        let index = index_of(item, env);
         // Ids need no escaping.
         let prefix = if is_json {
             let index = index.map(|it| format!(r#""index":"{it}","#)).unwrap_or_default();

@@ -20,6 +20,7 @@ use tokio::time::{sleep, timeout};
 use super::{ItemEnd, TaskContext, find_program, give_up};
 use crate::data::{InputError, TaskData};
 use crate::lease::{Cause, Holding};
+use crate::note::Note;
 use crate::process::{Attempt, CheckpointLink, Finished, NewCheckpoint, Origin};
 use crate::reply::ClusterReply;
 use crate::report::Reporter;
@@ -81,7 +82,11 @@ pub(super) async fn restore(
         }
     };
     match unpacked {
-        Ok(files) => Ok(CheckpointLink { restored: Some(Arc::new(files)), notice, uploads: None }),
+        Ok(files) => Ok(CheckpointLink {
+            restored: Some(Arc::new(files)),
+            notice,
+            ..CheckpointLink::default()
+        }),
         Err(InputError::Wrong(cause)) => {
             context
                 .reporter
@@ -103,18 +108,19 @@ pub(super) struct Uploads(JoinSet<()>);
 
 impl Uploads {
     pub(super) fn begin(
-        work_id: WorkId,
+        note: &Note,
         attempt: &mut Attempt,
         holding: &Holding,
         context: TaskContext<'_>,
     ) -> Self {
+        attempt.checkpoint.task = note.task();
         let mut task = JoinSet::new();
         if let Some(data) = context.runners.data.clone() {
             let (uploads, queue) = mpsc::channel(2);
             attempt.checkpoint.uploads = Some(uploads);
             task.spawn(
                 Uploader {
-                    work_id,
+                    work_id: note.work_id,
                     holding: holding.clone(),
                     data,
                     reporter: context.reporter.clone(),

@@ -8,6 +8,7 @@ use ringrift_wire::exact::ExactJson;
 use ringrift_wire::process::ProcessSpec;
 use ringrift_wire::work;
 
+use super::attempt::index_of;
 use super::{
     ItemEnd, Prepared, Runners, TaskContext, directory, give_up, leave_to_others, line, milli,
     provenance, start_of_reply,
@@ -103,7 +104,9 @@ impl Prepared {
         runners: &Runners,
     ) -> Self {
         let number = item.last_start().saturating_add(1);
-        let note = Note { work_id, token: token.to_owned(), attempt: number, ..self.note.clone() };
+        let index = self.note.index.and_then(|_| index_of(&item, &self.attempt.env));
+        let note =
+            Note { work_id, token: token.to_owned(), index, attempt: number, ..self.note.clone() };
         let attempt = Attempt {
             stdin: line(work_id, number, &item.config.get("payload").unwrap_or_default()),
             reply: Some(start_of_reply(work_id)),

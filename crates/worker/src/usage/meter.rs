@@ -33,7 +33,7 @@ pub(crate) const LOAD_PERIOD: Duration = Duration::from_secs(1);
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct TaskAccount {
-    run: Option<String>,
+    pub(crate) run: Option<String>,
     queue: String,
     reserves_cpus: bool,
     /// The id of each GPU, or else its number, with the reserved thousandths.

@@ -64,6 +64,7 @@ impl CheckpointDir {
         let uploads =
             link.uploads.as_ref().ok_or_else(|| io::Error::other("only tasks have checkpoints"))?;
         keep_waiting(caller).await?;
+        self.reserve_for(link);
         let source = self.path.clone();
         let selection = self.selection();
         let files = self.root.stage();
