@@ -26,7 +26,12 @@ PARAMETERS = {
 RESOURCES = ("cpu", "gpus", "memory_mib", "gpu_memory_mib", "disk_free_mib", "stay_seconds")
 MATCH_OPTIONS = (*RESOURCES, "env", "labels", "timeout", "batch")
 JOB_OPTIONS = (*RESOURCES, "env", "labels", "attempts", "timeout", "parallelism")
-OPTIONS = {**dict.fromkeys(PARAMETERS, JOB_OPTIONS), "load": ("keep",), "match": MATCH_OPTIONS}
+OPTIONS = {
+    **dict.fromkeys(PARAMETERS, JOB_OPTIONS),
+    "load": ("keep",),
+    "train": (*JOB_OPTIONS, "processes"),
+    "match": MATCH_OPTIONS,
+}
 GATE_MODES = {None: "none", "none": "none", "not worse": "not_worse", "not_worse": "not_worse", "better": "better"}
 PLAYERS = range(2, 9)
 BATCH_GAMES = range(2, 1025, 2)
@@ -52,6 +57,8 @@ class Role:
             raise invalid(self.name, f"has no option {unknown[0]!r}; it has {', '.join(OPTIONS[self.name])}")
         if "keep" in options:
             check_count("keep", options["keep"])
+        if options.get("processes") is not None:
+            check_count("processes", options["processes"])
         if options.get("batch") is not None and options["batch"] not in BATCH_GAMES:
             raise invalid("batch", f"must be an even number of games up to {BATCH_GAMES[-1]}, not {options['batch']!r}")
 
@@ -83,6 +90,7 @@ class Training:
 
     `stream` decorates a generator that takes the place of `play`, and keeps its games in flight from shard to shard.
     `prepare` decorates a function that turns the window into the input of `train`.
+    `train(processes=4, gpus=4)` calls its function in a process for each GPU, as the ranks of `torch.distributed`.
 
     - `games`: the games of a generation; `games_per_shard`: those of one call of `play`, by default a hundredth.
     - `players`: the seats of a game, 2 to 8.

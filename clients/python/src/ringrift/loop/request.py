@@ -78,6 +78,7 @@ def program(loop: Training, argv: list[str], options: Mapping[str, Any]) -> dict
         max_attempts=options.get("attempts"),
         parallelism=options.get("parallelism"),
         timeout_seconds=timeout_of(options),
+        processes=options.get("processes"),
         **placement(loop, options),
     )
 

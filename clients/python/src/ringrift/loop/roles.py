@@ -14,15 +14,15 @@ from typing import Any, Callable
 from ..problem import invalid
 from . import metrics, saved
 from .definition import Role, Training, function_of, loss_of
+from .ranks import Ranks
 from .request import as_json
 from .settings import plain, typed_like
-from .step import Step, seed_libraries
+from .step import SEEDS, Step, seed_libraries
 from .streaming import Payload, Stream
 from .window import read_window
 
 MODELS_KEPT = 8
 """With the default ratings, at most seven other models are used between two uses of one."""
-SEEDS = 1 << 32
 TWO_SEATS = [[0, 1], [1, 0]]
 
 
@@ -112,22 +112,22 @@ class Roles:
 
     def _train(self, payload: Payload) -> dict[str, Any]:
         fields, resumed = self._fields(payload, "rate_factor"), saved.latest()
+        ranks = Ranks(fields["out"].with_name("ringrift-ranks"))
+        ranks.begin()
         with tempfile.TemporaryDirectory(prefix="ringrift-") as scratch:
             model, state = Path(payload["model"]), Path(payload.get("state_out") or Path(scratch, "state"))
             step = Step("train", resumed, state=state, **fields, **games_of(payload))
+            step._ranks, step.rank, step.processes = ranks, ranks.own, ranks.count
             step._loss = loss_of(self._loop)
-            step._curves = Path(payload["curves"]) if "curves" in payload else None
+            step._curves = Path(payload["curves"]) if "curves" in payload and ranks.own == 0 else None
             state.mkdir(parents=True, exist_ok=True)
             if resumed:
-                print(f"resuming generation {step.generation} after part {resumed.parts}", file=sys.stderr)
                 # A model may keep reading its files, while `out` and the checkpoint are overwritten.
                 model = Path(scratch, "model")
                 saved.copy(resumed.model, model)
-                saved.copy(resumed.model, step.out)
-                saved.copy(resumed.state, state)
-                saved.copy_curves(resumed.curves, step._curves)
-            elif "state" in payload:
-                saved.copy(Path(payload["state"]), state)
+            if ranks.own == 0:
+                restore(step, resumed, payload.get("state"))
+            ranks.meet()
             # The trainer changes its model, so it must not get the one that the players share.
             return produce(self._loop.train, step, self._load(model))
 
@@ -170,6 +170,17 @@ class Roles:
         return self.model(word)
 
 
+def restore(step: Step, resumed: saved.Saved | None, parents_state: str | None) -> None:
+    """Fills the directories that a training step begins with."""
+    if resumed:
+        print(f"resuming generation {step.generation} after part {resumed.parts}", file=sys.stderr)
+        saved.copy(resumed.model, step.out)
+        saved.copy(resumed.state, step.state)
+        saved.copy_curves(resumed.curves, step._curves)
+    elif parents_state is not None:
+        saved.copy(Path(parents_state), step.state)
+
+
 def games_of(payload: Payload) -> dict[str, Any]:
     """The fields of a step that learns from games, or prepares them."""
     if "prepared" in payload:
@@ -184,8 +195,11 @@ def games_of(payload: Payload) -> dict[str, Any]:
 
 def produce(role: Role, step: Step, *model: Any) -> dict[str, float]:
     step.out.mkdir(parents=True, exist_ok=True)
-    seed_libraries(step.seed)
+    seed_libraries(step.seed, step._ranks.own)
     returned = function_of(role)(*model, step)
+    step._ranks.end()
+    if step._ranks.own > 0:
+        return {}
     if role.name in ("prepare", "train") and isinstance(returned, Mapping) and returned.get("not_yet") is True:
         return {"not_yet": True}
     if not saved.files_in(step.out):

@@ -54,6 +54,7 @@ def serve(file: Path) -> None:
     for line in tasks:
         task = json.loads(line)
         os.environ[f"{PREFIX}ATTEMPT"] = str(task["attempt"])
+        os.environ.update(task.get("env", {}))
         reply: dict[str, Any] = {"id": task["id"]}
         try:
             roles = roles or Roles(source.read(file))

@@ -14,7 +14,9 @@ from typing import TYPE_CHECKING, Any, Callable
 from ..problem import invalid
 from . import curves, metrics, saved
 from .definition import check_count
+from .ranks import Ranks
 
+SEEDS = 1 << 32
 UNWRITTEN = 1_000_000_000
 """The modification time that a model's files get before a part. The clock is too coarse to show a quick write."""
 CHECKPOINT_SECONDS_MIN = 30.0
@@ -44,7 +46,8 @@ class Step:
       directory as `prepared`, and no `window`. Both may return `{"not_yet": True}`.
     - `train` has `window` (each recent `Shard`, oldest first), `samples`, `rate_factor` and `total_positions`. Its
       directory `state` begins as the parent model's trainer left it. If the games are too few, it can return
-      `{"not_yet": True}` instead of a model.
+      `{"not_yet": True}` instead of a model. With `processes`, it is called in that many, each with its `rank`. They
+      share `out` and `state`, and the numbers and checkpoints of rank 0 count.
     - `match` has `contestants`: the `name`, `options` and `limit` of each seat. With `batch`, there is such a list for
       each game, and `seeds` has the games' seeds. Seat `s` of game `g` holds `models[sides[g][s]]`.
     """
@@ -65,6 +68,8 @@ class Step:
     total_positions: int
     rate_factor: float
     state: Path
+    rank: int
+    processes: int
     contestants: Any
     seeds: list[int]
     models: list[Any]
@@ -75,6 +80,7 @@ class Step:
         self._role, self._resumed = role, resumed
         self._log: metrics.Log = {}
         self._loss = "loss"
+        self._ranks = Ranks()
         self._parts = 0
         self._champion: Callable[[], tuple[Any, str]] | None = None
         self._curves: Path | None = None
@@ -116,26 +122,32 @@ class Step:
 
         Checkpoints are at least `seconds` apart. By default that is 30, or more if they would take 5 % of the time.
         A later attempt gets that model and state, and skips the finished parts. There are at most `samples` parts.
+        With `processes`, all ranks go through the same parts, and wait for each other between them.
         """
         if self._role != "train":
             raise invalid("step.parts", f"works only in train, not in {self._role}")
         check_count("parts", count)
         count, is_resumable = min(count, max(1, self.samples)), self._resumed is not None
+        is_first = self._ranks.own == 0
         for index in range(count):
             self._parts += 1
             if self._resumed and self._parts <= self._resumed.parts:
                 self._log = dict(self._resumed.log)
                 continue
             seed = random.Random(self._parts << 32 | self.seed).getrandbits(32)
-            seed_libraries(seed)
-            for file in saved.files_in(self.out):
-                os.utime(file, (UNWRITTEN, UNWRITTEN), follow_symlinks=False)
+            seed_libraries(seed, self._ranks.own)
+            if is_first:
+                for file in saved.files_in(self.out):
+                    os.utime(file, (UNWRITTEN, UNWRITTEN), follow_symlinks=False)
+            # No rank may write while the first one copies.
+            self._ranks.meet()
             yield Part(index, seed, (self.samples + index) // count)
+            self._ranks.meet()
             # Skipping a part whose model was not saved would lose what it has learned.
-            if any(file.lstat().st_mtime != UNWRITTEN for file in saved.files_in(self.out)):
+            if is_first and any(file.lstat().st_mtime != UNWRITTEN for file in saved.files_in(self.out)):
                 self._checkpoint(seconds)
                 is_resumable = True
-        if not is_resumable:
+        if is_first and not is_resumable:
             print("warning: no part saved the model in step.out, so this step cannot resume", file=sys.stderr)
 
     def _checkpoint(self, seconds: float | None) -> None:
@@ -151,8 +163,12 @@ class Step:
         self._saving_seconds = self._saved_at - began
 
 
-def seed_libraries(seed: int) -> None:
-    """Seeds the global generators, so that a result does not depend on the earlier tasks of its process."""
+def seed_libraries(seed: int, rank: int = 0) -> None:
+    """Seeds the global generators, so that a result does not depend on the earlier tasks of its process.
+
+    Ranks with one seed would all draw the same batches.
+    """
+    seed = (seed + rank) % SEEDS
     random.seed(seed)
     if numpy := sys.modules.get("numpy"):
         numpy.random.seed(seed)

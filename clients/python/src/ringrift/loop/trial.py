@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from ..problem import invalid
-from . import saved
+from . import ranks, saved
 from .changes import patch_of
 from .local import LocalWorker, Reported
 from .request import merged
@@ -36,6 +36,7 @@ class Trial:
     def __init__(self, file: Path, changes: Mapping[str, Any], directory: Path) -> None:
         # A trial within a task must not touch that task's checkpoint.
         os.environ.pop(saved.VARIABLE, None)
+        os.environ.pop(ranks.VARIABLE, None)
         with contextlib.closing(LocalWorker()) as reader:
             spec = reader.call(file, Path.cwd(), {}, {"spec": True})
         self._spec = merged(spec, patch_of(spec, changes))
@@ -92,8 +93,8 @@ class Trial:
         if program.get("stream"):
             # As on a node, it gets a process of its own.
             env[DIRECTORY_VARIABLE] = str(self._directory)
-        settings = json.dumps(self._spec.get("settings", {}))
-        return self._worker.call(self._file, self._cwd, env, {"settings": settings, **payload})
+        task = {"settings": json.dumps(self._spec.get("settings", {})), **payload}
+        return self._worker.call(self._file, self._cwd, env, task, program.get("processes"))
 
     def _step(self, role: str, program: Mapping[str, Any], **given: Any) -> dict[str, Any]:
         fields = {"seed": self._seed, "generation": 1, "shard": 0, "out": self._directory / role, **given}

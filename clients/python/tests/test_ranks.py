@@ -1,0 +1,87 @@
+"""Training steps in several processes: those of `processes`, and those that a function starts itself."""
+
+import json
+import math
+import os
+import subprocess
+import sys
+from pathlib import Path
+from unittest import mock
+
+import ringrift
+from ringrift.spec import fresh_id
+
+from .test_loop import WithFile
+
+SECONDS_MAX = 180
+LOOP = """
+import multiprocessing, os, random, subprocess, sys, time
+import ringrift
+
+loop = ringrift.Training("ranks", games=4, games_per_shard=4, generations=2)
+
+@loop.init
+def init(step):
+    (step.out / "model").write_text("")
+
+@loop.play
+def play(model, step):
+    (step.out / "game").write_text("")
+    return {"positions": 4}
+"""
+COUNTING = """
+@loop.train(processes=2)
+def train(model, step):
+    own = step.state / str(step.rank)
+    for part in step.parts(3, seconds=0):
+        # The first rank must wait for the last before it stores.
+        time.sleep(0.2 * step.rank)
+        if step.rank == 1 and part.index == 2 and os.environ.get("RINGRIFT_ATTEMPT") == "1":
+            raise ValueError("no shard")
+        with own.open("a") as file:
+            file.write("x")
+        (step.out / f"draw{step.rank}").write_text(str(random.random()))
+        step.log(rank=step.rank)
+    if step.rank == 0:
+        assert (step.out / "draw0").read_text() != (step.out / "draw1").read_text()
+        counts = {f"parts{rank}": len((step.state / str(rank)).read_text()) for rank in range(step.processes)}
+        return {**counts, "port": int(os.environ["MASTER_PORT"])}
+"""
+
+
+class WithLoop(WithFile):
+    def setUp(self):
+        super().setUp()
+        path = mock.patch.dict(os.environ, PATH=f"{Path(os.environ['CLI_UNDER_TEST']).parent}:{os.environ['PATH']}")
+        path.start()
+        self.addCleanup(path.stop)
+
+    def tried(self, trainer):
+        self.file.write_text(LOOP + trainer)
+        command = [sys.executable, "-m", "ringrift.loop", "try", self.file]
+        return subprocess.run(command, capture_output=True, text=True, timeout=SECONDS_MAX, check=False)
+
+    def started(self, trainer):
+        self.file.write_text(LOOP + trainer)
+        return ringrift.Client().train(self.file, training_id=fresh_id("ranks"))
+
+
+class Processes(WithLoop):
+    def test_all_ranks_resume_after_the_part_before_a_failure(self):
+        training = self.started(COUNTING)
+        self.assertEqual(training.wait(timeout=SECONDS_MAX)["phase"], "complete")
+        first, second = training.metrics()[1:]
+        self.assertEqual([[row["parts0"], row["parts1"], row["rank"]] for row in (first, second)], [[3, 3, 0], [6, 6, 0]])
+        self.assertNotEqual(first["port"], second["port"])
+
+    def test_a_trial_starts_the_ranks(self):
+        self.assertIn("rank=0  parts0=3  parts1=3", self.tried(COUNTING).stdout)
+
+    def test_a_trial_ends_when_one_rank_fails(self):
+        ended = self.tried("@loop.train(processes=2)\ndef train(model, step):\n    time.sleep(600 / (1 - step.rank))")
+        self.assertRegex(ended.stderr, "(?s)ZeroDivisionError.*rank 1 has failed")
+        self.assertEqual(ended.returncode, 1)
+
+    def test_each_process_needs_a_gpu_if_any_is_reserved(self):
+        with self.assertRaisesRegex(ringrift.RingRiftError, "train.processes is 2, but the task reserves 1"):
+            self.started(COUNTING.replace("processes=2", "processes=2, gpus=1"))
