@@ -85,3 +85,37 @@ class Processes(WithLoop):
     def test_each_process_needs_a_gpu_if_any_is_reserved(self):
         with self.assertRaisesRegex(ringrift.RingRiftError, "train.processes is 2, but the task reserves 1"):
             self.started(COUNTING.replace("processes=2", "processes=2, gpus=1"))
+
+
+SPAWNING = """
+def rank(step, number):
+    (step.out / "model").write_text("")
+    BODY
+
+@loop.train(attempts=1)
+def train(model, step):
+    step.log(loss=1)
+    context = multiprocessing.get_context("METHOD")
+    ranks = [context.Process(target=rank, args=(step, number)) for number in range(2)]
+    [process.start() for process in ranks]
+    [process.join() for process in ranks]
+    assert all(process.exitcode == 0 for process in ranks)
+"""
+
+
+class OwnProcesses(WithLoop):
+    def test_their_numbers_count(self):
+        for method in ("fork", "spawn"):
+            trainer = SPAWNING.replace("METHOD", method).replace("BODY", "step.log(loss=2 + number, games=5)")
+            self.assertIn("loss=2  games=10", self.tried(trainer).stdout)
+
+    def test_their_divergence_pauses_the_training(self):
+        training = self.started(SPAWNING.replace("METHOD", "spawn").replace("BODY", "step.log(loss=float('nan'))"))
+        with self.assertLogs("ringrift"):
+            self.assertEqual(training.wait(timeout=SECONDS_MAX)["diverged"], 1)
+
+    def test_only_one_may_divide_the_step(self):
+        waits = "[time.sleep(0.1) for _ in iter((step.out / 'refused').exists, True)]"
+        body = f"try: [{waits} for _ in step.parts(1)]\n    finally: (step.out / 'refused').touch()"
+        ended = self.tried(SPAWNING.replace("METHOD", "fork").replace("BODY", body))
+        self.assertIn("step.parts runs in two processes", ended.stderr)

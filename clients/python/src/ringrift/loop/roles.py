@@ -156,7 +156,8 @@ class Roles:
         if batch and not (isinstance(returned, (list, tuple)) and len(returned) == len(step.seeds)):
             raise invalid("match", f"must return a result for each of {len(step.seeds)} games, not {returned!r:.200}")
         games = [game_of(one, self._loop.players) for one in (returned if batch else [returned])]
-        if step._log:
+        if step._collect():
+            step._inbox.close()
             games[0]["metrics"] = metrics.result_of("match", step._log, None)
         return games
 
@@ -206,7 +207,7 @@ def produce(role: Role, step: Step, *model: Any) -> dict[str, float]:
         beside = ", ".join(path.name for path in step.out.parent.glob(f"{step.out.name}.*"))
         found = f", but {beside} beside it" if beside else ""
         raise invalid(role.name, f'saved no file in the directory step.out{found}; write to step.out / "NAME"')
-    return metrics.result_of(role.name, step._log, returned, step._loss)
+    return metrics.result_of(role.name, step._collect(), returned, step._loss)
 
 
 def game_of(returned: Any, players: int) -> dict[str, Any]:

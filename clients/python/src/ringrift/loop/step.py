@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, Callable
 from ..problem import invalid
 from . import curves, metrics, saved
 from .definition import check_count
+from .inbox import Inbox
 from .ranks import Ranks
 
 SEEDS = 1 << 32
@@ -80,6 +81,7 @@ class Step:
         self._role, self._resumed = role, resumed
         self._log: metrics.Log = {}
         self._loss = "loss"
+        self._inbox = Inbox(Path(fields["out"]).parent if "out" in fields else None)
         self._ranks = Ranks()
         self._parts = 0
         self._champion: Callable[[], tuple[Any, str]] | None = None
@@ -96,17 +98,30 @@ class Step:
         """Reports numbers, also those of NumPy and PyTorch. Several of one name become their mean.
 
         The counts `games`, `positions`, `first_wins` and `repeats` are summed. In `train`, each call also adds a
-        point to the live curves, at the number `step` if you log one.
+        point to the live curves, at the number `step` if you log one. Processes that the function starts can
+        call it too.
         """
         if values is not None and not isinstance(values, Mapping):
             raise invalid("step.log", f"needs names, as in step.log(loss=0.5), but got a {type(values).__name__}")
         numbers = dict(metrics.flattened({**(values or {}), **named}))
+        self._collect()
+        self._add(numbers)
+        if not self._inbox.is_own():
+            self._inbox.send(numbers)
+        if self._curves and numbers:
+            curves.append(self._curves, {"step": metrics.steps_in(self._log, self._loss), **numbers})
+
+    def _add(self, numbers: dict[str, float]) -> None:
         if self._role == "train":
             metrics.add_of_trainer(self._log, numbers, self._loss)
         else:
             metrics.add(self._log, numbers)
-        if self._curves and numbers:
-            curves.append(self._curves, {"step": metrics.steps_in(self._log, self._loss), **numbers})
+
+    def _collect(self) -> metrics.Log:
+        """The log, with all that other processes have sent until now."""
+        for numbers in self._inbox.take() if self._inbox.is_own() else ():
+            self._add(numbers)
+        return self._log
 
     def champion(self) -> tuple[Any, str]:
         """The newest champion that has reached this node, as `load` returns it, and its name, such as `"g7"`.
@@ -127,6 +142,10 @@ class Step:
         if self._role != "train":
             raise invalid("step.parts", f"works only in train, not in {self._role}")
         check_count("parts", count)
+        with self._inbox.alone():
+            yield from self._remaining_parts(count, seconds)
+
+    def _remaining_parts(self, count: int, seconds: float | None) -> Iterator[Part]:
         count, is_resumable = min(count, max(1, self.samples)), self._resumed is not None
         is_first = self._ranks.own == 0
         for index in range(count):
@@ -156,7 +175,7 @@ class Step:
         if (began := time.monotonic()) < self._saved_at + seconds:
             return
         try:
-            saved.store(saved.Saved(self._parts, self.out, self.state, self._log, self._curves))
+            saved.store(saved.Saved(self._parts, self.out, self.state, self._collect(), self._curves))
         except OSError as error:
             print(f"warning: part {self._parts} has no checkpoint: {error}", file=sys.stderr)
         self._saved_at = time.monotonic()

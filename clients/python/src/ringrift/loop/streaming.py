@@ -107,7 +107,7 @@ class Stream:
         if file := open_file_in(step.out):
             raise invalid("stream", f"must close {file.name} before its yield, since step.out is then moved away")
         numbers = {name: value for name, value in yielded.items() if name != "models"}
-        result = metrics.result_of("stream", step._log, numbers)
+        result = metrics.result_of("stream", step._collect(), numbers)
         if "games" not in result:
             raise invalid("stream", f"must count the games of each shard, as in {EXAMPLE}")
         return {**result, "models": self._checked_names(yielded["models"])}
