@@ -1,16 +1,18 @@
 """Training steps in several processes: those of `processes`, and those that a function starts itself."""
 
+import inspect
 import json
-import math
 import os
 import subprocess
 import sys
+import time
 from pathlib import Path
 from unittest import mock
 
 import ringrift
 from ringrift.spec import fresh_id
 
+from .test_executor import wait_until
 from .test_loop import WithFile
 
 SECONDS_MAX = 180
@@ -70,8 +72,9 @@ class Processes(WithLoop):
     def test_all_ranks_resume_after_the_part_before_a_failure(self):
         training = self.started(COUNTING)
         self.assertEqual(training.wait(timeout=SECONDS_MAX)["phase"], "complete")
-        first, second = training.metrics()[1:]
-        self.assertEqual([[row["parts0"], row["parts1"], row["rank"]] for row in (first, second)], [[3, 3, 0], [6, 6, 0]])
+        first, second = list(training.metrics())[1:]
+        numbers = [[row["parts0"], row["parts1"], row["rank"]] for row in (first, second)]
+        self.assertEqual(numbers, [[3, 3, 0], [6, 6, 0]])
         self.assertNotEqual(first["port"], second["port"])
 
     def test_a_trial_starts_the_ranks(self):
@@ -119,3 +122,42 @@ class OwnProcesses(WithLoop):
         body = f"try: [{waits} for _ in step.parts(1)]\n    finally: (step.out / 'refused').touch()"
         ended = self.tried(SPAWNING.replace("METHOD", "fork").replace("BODY", body))
         self.assertIn("step.parts runs in two processes", ended.stderr)
+
+
+def relaunch(waits):
+    """Starts a rank as Lightning's documentation describes."""
+    import __main__
+
+    words = ["-m", __main__.__spec__.name] if __main__.__spec__ else [os.path.abspath(sys.argv[0])]
+    rank = subprocess.Popen([sys.executable, *words, *sys.argv[1:]])
+    if waits:
+        time.sleep(600)
+    return rank.wait()
+
+
+class Relaunches(WithLoop):
+    def test_a_trial_and_a_training_fail_with_the_remedy(self):
+        trainer = inspect.getsource(relaunch) + "@loop.train(attempts=1)\ndef train(model, step): relaunch(True)"
+        self.assertIn("@loop.train(processes=N)", self.tried(trainer).stderr)
+        training = self.started(trainer)
+        self.addCleanup(training.pause)
+        wait_until(lambda: "@loop.train(processes=N)" in json.dumps(training.status()))
+
+    def test_the_file_may_be_run_as_a_rank_only_if_it_is_a_script(self):
+        trainer = """
+@loop.train
+def train(model, step):
+    init(step)
+    return {"status": subprocess.call([sys.executable, sys.argv[0]], env={**os.environ, "RANK": "1"})}
+"""
+        self.assertIn("@loop.train(processes=N)", self.tried(trainer).stderr)
+        self.assertIn("status=7", self.tried(f"{trainer}\nif __name__ == '__main__': sys.exit(7)").stdout)
+
+    def test_a_call_fails_with_the_remedy_unless_it_goes_on_by_itself(self):
+        # The nodes cannot import this module.
+        namespace = {"os": os, "subprocess": subprocess, "sys": sys, "time": time, "__name__": "__main__"}
+        exec(inspect.getsource(relaunch), namespace)
+        client = ringrift.Client()
+        self.assertEqual(list(client.map(namespace["relaunch"], [False])), [1])
+        with self.assertRaisesRegex(ringrift.RingRiftError, "submit the script as a command"):
+            list(client.map(namespace["relaunch"], [True]))

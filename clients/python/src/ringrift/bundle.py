@@ -22,6 +22,7 @@ PRECOMPILED = {
     "ringrift/isolation.py",
     "ringrift/masking.py",
     "ringrift/pickle_context.py",
+    "ringrift/relaunch.py",
     "cloudpickle/cloudpickle.py",
     "cloudpickle/cloudpickle_fast.py",
 }

@@ -22,6 +22,7 @@ from .isolation import Frozen
 from .masking import TaskSecrets
 from .pickling import Definitions, load_function
 from .protocol import DECLINED, SETTINGS_VARIABLE, VERSION, take_streams
+from .relaunch import RelaunchGuard
 from .values import BYTES_VARIABLE, FIRST_PACK_VARIABLE, PIECES, RETRY_VARIABLE, VARIABLE, reply, unpack, unsealed
 
 Call = Callable[[Dict[str, Any]], Any]
@@ -29,6 +30,7 @@ Call = Callable[[Dict[str, Any]], Any]
 FUNCTIONS_KEPT = 4
 """A loop may alternate between a few functions, but each may hold a model."""
 GPU_VARIABLES = ("CUDA_VISIBLE_DEVICES", "ROCR_VISIBLE_DEVICES")
+RELAUNCH_REMEDY = 'submit the script as a command, or let the library spawn its ranks, as with strategy="ddp_spawn"'
 
 
 class Declined(Exception):
@@ -101,6 +103,7 @@ def main() -> None:
     sys.path[1:1] = map(os.path.abspath, json.loads(os.environ.get(SETTINGS_VARIABLE, "{}")).get("path", ()))
     lines, freshness = itertools.chain(pending_lines(), tasks), Freshness()
     runner = Runner(freshness)
+    guard = RelaunchGuard(sys.argv[0], RELAUNCH_REMEDY)
     answer = attempt = variables = None
     for line in lines:
         task = json.loads(line)
@@ -113,7 +116,9 @@ def main() -> None:
         if attempt != task["attempt"]:
             attempt = task["attempt"]
             os.environ["RINGRIFT_ATTEMPT"] = str(attempt)
-        replies.writelines(answer(task))
+        reply_parts = answer(task)
+        guard.end_call()
+        replies.writelines(reply_parts)
         if variables:
             freshness.note_imports()
         replies.flush()

@@ -13,9 +13,10 @@ from pathlib import Path
 from typing import Any
 
 from ..problem import invalid
+from ..relaunch import RelaunchGuard
 from . import ranks, source
 from .roles import Roles
-from .serving import report
+from .serving import RELAUNCH_REMEDY, report
 
 START = "import sys; sys.path[0] = sys.argv[1]; from ringrift.loop.local import serve; serve(*sys.argv[2:])"
 EXIT_SECONDS_MAX = 10
@@ -102,7 +103,11 @@ def variables_of_ranks(count: int) -> list[dict[str, str]]:
 def serve(descriptor: str, file: str) -> None:
     connection = Connection(int(descriptor))
     roles: Roles | None = None
+    # As on a node, `__main__` is a module, so that no library takes the user's file for it.
+    sys.modules["__main__"].__spec__ = __spec__
+    guard = RelaunchGuard(file, RELAUNCH_REMEDY)
     while True:
+        guard.end_call()
         try:
             payload = connection.recv()
         except EOFError:

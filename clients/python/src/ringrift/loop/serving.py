@@ -15,6 +15,7 @@ from typing import IO, Any
 
 from ..problem import RingRiftError
 from ..protocol import decline, take_streams
+from ..relaunch import RelaunchGuard
 from . import source
 from .roles import Roles
 from .streaming import Payload
@@ -22,6 +23,7 @@ from .streaming import Payload
 PREFIX = "RINGRIFT_"
 ERROR_CHARACTERS_MAX = 2_000
 """The task's log has the rest."""
+RELAUNCH_REMEDY = "let RingRift start the ranks, with @loop.train(processes=N)"
 
 
 class Tasks:
@@ -46,6 +48,7 @@ class Tasks:
 
 
 def serve(file: Path) -> None:
+    guard = RelaunchGuard(str(file), RELAUNCH_REMEDY)
     if f"{PREFIX}OUT" in os.environ:
         return run_once(file)
     lines, replies = take_streams()
@@ -64,6 +67,7 @@ def serve(file: Path) -> None:
             if roles is None and isinstance(error, ModuleNotFoundError):
                 reason = f"{reply['error']}; install it for {sys.executable}, or list it in a requirements.txt"
                 return decline(reason, itertools.chain([line], tasks), io.TextIOWrapper(replies))
+        guard.end_call()
         sys.stdout.flush()
         sys.stderr.flush()
         replies.write(f"{json.dumps(reply)}\n".encode())
