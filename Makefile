@@ -68,7 +68,7 @@ site: ## the documents as a site, in target/site
 	@packaging/site $(TARGET)/site
 
 ##@ Longer checks
-.PHONY: verify test-full sim chaos jax katago spot soak gossip slurm azurite systemd browser receivers releases installs empty-root
+.PHONY: verify test-full sim chaos jax pytorch katago spot soak gossip slurm azurite systemd browser receivers releases installs empty-root
 
 verify: ## format, lints, rules, generated files, licences, documentation; writes nothing
 	@tests/scripts/all verify
@@ -90,6 +90,10 @@ chaos: ## real agents under faults and load, ten minutes each with three and fiv
 
 jax: test-wheel ## three generations of examples/pgx, AlphaZero in JAX, on three agents
 	@tests/scripts/programs/run $(TARGET)/test-wheel tests/scripts/programs/demo_jax.py
+
+pytorch: debug ## the PyTorch guide's trainers through ten evictions each, Lightning in workers, and examples/ppo (needs micromamba and root)
+	@tests/scripts/packages iproute2
+	@tests/scripts/programs/run-torch $(DEBUG) tests/scripts/programs/pytorch.py
 
 katago: debug ## examples/katago through two killed machines; the real scripts with KATAGO=CHECKOUT, else stand-ins (needs micromamba and root)
 	@engine=$$(tests/scripts/conda-package katago 1.16.4) && PATH=$$PATH:$$engine \

@@ -3,7 +3,7 @@
 //! The word after the language says where a block runs. Without one it is the first machine; "```sh gpu-2" is the second
 //! machine of a cluster, and those blocks come last. `kubernetes` stands for a cluster, where `e2e.rs` runs them.
 //! `developers` marks commands that build or test the project, and so cannot run in a test. `make empty-root` runs the block
-//! that is marked `release`. `provider` needs Slurm or a cloud account, and no test runs it. The programs in
+//! that is marked `release`, and `make pytorch` those marked `pytorch`. `provider` needs Slurm or a cloud account, and no test runs it. The programs in
 //! `tests/scripts/network` run those marked `head`, `laptop`, `fleet`, `node` and `gateway`.
 //!
 //! Needs root, for namespaces.
@@ -36,6 +36,7 @@ const DOCUMENTS: &[&str] = &[
     "docs/guides/custom-games.md",
     "docs/guides/training.md",
     "docs/guides/training-python.md",
+    "docs/guides/pytorch.md",
     "docs/guides/full-gpus.md",
     "docs/guides/tuning.md",
     "docs/guides/ratings.md",
@@ -142,6 +143,21 @@ fn the_training_tutorial_shows_its_example() {
     assert!(read("docs/tutorials/training.md").contains(&read("examples/openspiel/loop.py")));
 }
 
+#[test]
+fn the_pytorch_guide_quotes_its_examples() {
+    let read = |path: &Path| fs::read_to_string(root().join(path)).unwrap();
+    let directories = ["examples/pytorch", "examples/ppo"].map(|name| root().join(name));
+    let files = directories.iter().flat_map(|directory| fs::read_dir(directory).unwrap());
+    let paths = files.map(|file| file.unwrap().path()).filter(|path| path.is_file());
+    let examples = String::from_iter(paths.map(|path| read(&path)));
+    let guide = read(Path::new("docs/guides/pytorch.md"));
+    let quotes = guide.split("```py\n").skip(1).map(|rest| rest.split_once("```").unwrap().0);
+    assert!(quotes.clone().count() > 0);
+    for quote in quotes {
+        assert!(examples.contains(quote), "{quote}");
+    }
+}
+
 /// The blocks for one machine, then those for several, in the order of the documents.
 fn in_order() -> Vec<Block> {
     let all = DOCUMENTS.iter().flat_map(|document| blocks(&root(), document).unwrap());
@@ -150,7 +166,7 @@ fn in_order() -> Vec<Block> {
     for block in all {
         match block.place.as_str() {
             "" => first.push(block),
-            "kubernetes" | "developers" | "release" | "provider" => {}
+            "kubernetes" | "developers" | "release" | "provider" | "pytorch" => {}
             "head" | "laptop" | "fleet" | "node" | "gateway" => {}
             "gpu-1" => last.push(block),
             // A third machine joins like the second one.
