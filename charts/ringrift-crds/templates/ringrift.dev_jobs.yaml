@@ -431,6 +431,15 @@ spec:
                 nullable: true
                 pattern: ^[a-z0-9]([a-z0-9-]*[a-z0-9])?$
                 type: string
+              sigterm:
+                description: |-
+                  With `Main`, only the main process gets SIGTERM, and the others get it when that has exited.
+                  The default is `All`.
+                enum:
+                - All
+                - Main
+                nullable: true
+                type: string
               suspend:
                 default: false
                 description: While true, no new task or pair starts; running ones finish. Mutable.
@@ -748,6 +757,10 @@ spec:
               message: "runnerPoolName must not change: create a new Job"
               reason: FieldValueForbidden
               rule: "has(self.runnerPoolName) ? has(oldSelf.runnerPoolName) && self.runnerPoolName == oldSelf.runnerPoolName : !has(oldSelf.runnerPoolName)"
+            - fieldPath: .sigterm
+              message: "sigterm must not change: create a new Job"
+              reason: FieldValueForbidden
+              rule: "has(self.sigterm) ? has(oldSelf.sigterm) && self.sigterm == oldSelf.sigterm : !has(oldSelf.sigterm)"
             - fieldPath: .taskTimeoutSeconds
               message: "taskTimeoutSeconds must not change: create a new Job"
               reason: FieldValueForbidden

@@ -1022,6 +1022,14 @@ spec:
                 description: How much it trains, and from which model.
                 nullable: true
                 properties:
+                  loss:
+                    description: >-
+                      The trainer's number that is shown as `loss` and checked for divergence, such
+                      as `train/loss`.
+                    maxLength: 128
+                    minLength: 1
+                    nullable: true
+                    type: string
                   onDivergence:
                     description: "After a `loss` that is not finite: `Pause` (the default), `Rollback` to the champion, or `Continue`."
                     enum:
@@ -1061,6 +1069,12 @@ spec:
                 - Continue
                 nullable: true
                 type: string
+              onPolicy:
+                description: |-
+                  Each model learns only from the games that it has played itself, as PPO needs. This sets `lag`, `window` and
+                  `learning.restartAfter`.
+                nullable: true
+                type: boolean
               order:
                 default: Lockstep
                 description: >-
@@ -1797,6 +1811,15 @@ spec:
                   turns on it, and none is ended for another.
                 nullable: true
                 type: boolean
+              sigterm:
+                description: |-
+                  With `Main`, only the main process gets SIGTERM, and the others get it when that has exited.
+                  The default is `All`.
+                enum:
+                - All
+                - Main
+                nullable: true
+                type: string
               suspend:
                 default: false
                 description: While true, no new task or pair starts; running ones finish. Mutable.
@@ -1938,6 +1961,15 @@ spec:
                     required:
                     - nodeLabels
                     type: object
+                  processes:
+                    description: >-
+                      Starts it so many times in its pod, one for each GPU, with the variables that
+                      `torch.distributed` reads.
+                    format: int32
+                    maximum: 64
+                    minimum: 1
+                    nullable: true
+                    type: integer
                   resources:
                     description: Resources that it reserves. By default they are those of the other programs.
                     nullable: true

@@ -524,6 +524,9 @@ class Status(_Status, total=False):
 Disconnect = Literal["stop", "continue"]
 
 
+Sigterm = Literal["all", "main"]
+
+
 class _JobSpec(TypedDict):
     argv: List[str]
 
@@ -546,6 +549,7 @@ class JobSpec(_JobSpec, total=False):
     resources: Resources
     retry_on: List[str]
     setup: Optional[str]
+    sigterm: Optional[Sigterm]
     task_deadline_seconds: Optional[int]
     timeout_seconds: int
     upload: Optional[str]
@@ -730,6 +734,7 @@ class Program(_Program, total=False):
     max_attempts: int
     parallelism: Optional[int]
     persistent: bool
+    processes: Optional[int]
     resources: Resources
     state: bool
     stream: bool
@@ -759,6 +764,7 @@ OnDivergence = Literal["pause", "rollback", "continue"]
 
 
 class Learning(TypedDict, total=False):
+    loss: Optional[str]
     on_divergence: Optional[OnDivergence]
     positions_min: Optional[int]
     restart_after: int
@@ -838,6 +844,7 @@ class TrainingSpec(_TrainingSpec, total=False):
     league: Optional[League]
     learning: Learning
     on_disconnect: Optional[Disconnect]
+    on_policy: bool
     order: TrainingOrder
     output: List[str]
     prepare: Optional[Program]
@@ -849,6 +856,7 @@ class TrainingSpec(_TrainingSpec, total=False):
     settings: Dict[str, Any]
     setup: Optional[str]
     share_gpus: bool
+    sigterm: Optional[Sigterm]
     upload: Optional[str]
     when: Optional[When]
     window: Window
@@ -955,6 +963,7 @@ class _CheckpointFallback(TypedDict):
 
 class CheckpointFallback(_CheckpointFallback, total=False):
     checkpoint: Optional[str]
+    torn: bool
 
 
 TaskStatus = Literal["waiting", "running", "done", "failed", "cancelled"]
