@@ -52,22 +52,21 @@ impl Machine {
         id: WorkId,
         artifact: Artifact,
     ) -> Result<Reply, Refusal> {
-        match artifact {
+        let (token, stored) = match artifact {
             Artifact::Checkpoint { token, checkpoint } => {
-                self.held_under(id, token)?;
-                let Some(checkpoint) = checkpoint else { return Ok(Reply::Done) };
-                self.keep_checkpoint(id, token, checkpoint, CheckpointSource::of(checkpoint))?;
-                self.note_checkpoint(id, token);
-                Ok(Reply::Done)
+                (token, checkpoint.map(|checkpoint| (checkpoint, CheckpointSource::of(checkpoint))))
             }
             Artifact::CheckpointAfterError { token, checkpoint } => {
-                self.held_under(id, token)?;
-                self.keep_checkpoint(id, token, checkpoint, CheckpointSource::Error)?;
-                self.note_checkpoint(id, token);
-                Ok(Reply::Done)
+                (token, Some((checkpoint, CheckpointSource::Error)))
             }
-            Artifact::Log(copy) => self.keep_log(id, copy),
+            Artifact::Log(copy) => return self.keep_log(id, copy),
+        };
+        self.held_under(id, token)?;
+        if let Some((checkpoint, source)) = stored {
+            self.keep_checkpoint(id, token, checkpoint, source)?;
+            self.note_checkpoint(id, token);
         }
+        Ok(Reply::Done)
     }
 
     fn keep_log(&mut self, work_id: WorkId, copy: LogCopy) -> Result<Reply, Refusal> {
