@@ -82,6 +82,8 @@ pub const BATCH_TIME_MAX: Duration = Duration::from_millis(80);
 pub const IDLE_MAX: Duration = Duration::from_secs(60);
 /// Has the number of a rank that the supervisor has started. Launchers such as torchrun set only `RANK`.
 pub const RANK_VARIABLE: &str = "RINGRIFT_RANK";
+/// Shells and other wrappers exit with this plus the number of the signal that ended their program.
+pub const SIGNAL_EXIT_BASE: i32 = 128;
 /// Bytes of a message's length.
 const LENGTH_BYTES: usize = size_of::<u32>();
 

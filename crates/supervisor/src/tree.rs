@@ -3,7 +3,7 @@
 use std::io;
 use std::process::Child;
 
-use ringrift_supervisor::End;
+use ringrift_supervisor::{End, SIGNAL_EXIT_BASE};
 use rustix::io::Errno;
 use rustix::process::{Pid, Signal, WaitOptions, WaitStatus};
 
@@ -73,8 +73,9 @@ impl ProcessTree {
 
     /// Whether SIGTERM has ended the program, or the command of a shell.
     pub(crate) fn is_terminated(&self) -> bool {
-        let signal =
-            |it: WaitStatus| it.terminating_signal().or_else(|| it.exit_status()?.checked_sub(128));
+        let signal = |status: WaitStatus| {
+            status.terminating_signal().or_else(|| Some(status.exit_status()? - SIGNAL_EXIT_BASE))
+        };
         self.status.and_then(signal) == Some(Signal::TERM.as_raw())
     }
 

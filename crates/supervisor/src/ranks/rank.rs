@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::process::{Child, Command, ExitStatus, Stdio};
 
 use ringrift_supervisor::peers::has_lost_peer;
-use ringrift_supervisor::{RANK_VARIABLE, Tail};
+use ringrift_supervisor::{RANK_VARIABLE, SIGNAL_EXIT_BASE, Tail};
 use rustix::event::{PollFd, PollFlags};
 use rustix::io::ioctl_fionbio;
 use rustix::process::{Pid, Signal, kill_process};
@@ -20,8 +20,6 @@ use crate::streams::{CHUNK_BYTES, read};
 const FILES_OF_FIRST: [&str; 2] = ["RINGRIFT_RESULT", "RINGRIFT_CURVES"];
 /// The lines of a failed rank that are repeated. With their heading, they fit into the task's error.
 const LAST_LINES: usize = 10;
-/// Shells exit with this plus the number of the signal that ended their program.
-const SIGNAL_EXIT_BASE: i32 = 128;
 
 /// The end of a rank's task.
 pub(super) enum Outcome {

@@ -23,6 +23,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use ringrift_snapshot::Selection;
+use ringrift_supervisor::SIGNAL_EXIT_BASE;
 use ringrift_supervisor::checkpoint::{is_unused, mark_unused};
 use ringrift_wire::artifact::{CHECKPOINT_SOCKET, CheckpointOutcome};
 use rustix::process::Signal;
@@ -32,9 +33,6 @@ use tokio::sync::{mpsc, oneshot};
 use self::places::Places;
 use super::ending::Ending;
 use super::trash::Trash;
-
-/// Shells and other wrappers exit with this plus the number of the signal that ended their program.
-const SIGNAL_EXIT_BASE: i32 = 128;
 
 /// The parent of all checkpoint directories of this node.
 #[derive(Debug)]
