@@ -49,7 +49,6 @@ pub(crate) fn main(words: impl Iterator<Item = OsString>) -> ExitCode {
 
 struct Group {
     ranks: Vec<Rank>,
-    is_persistent: bool,
     has_task: bool,
     /// Gets a byte with each signal.
     signals: UnixStream,
@@ -82,7 +81,6 @@ impl Group {
         }
         Ok(Self {
             ranks,
-            is_persistent,
             has_task: !is_persistent,
             signals,
             is_signalled,
@@ -180,7 +178,7 @@ impl Group {
                 stdout.write_all(&lines::with_rank_in_error(&reply, number))?;
                 stdout.flush()?;
                 self.has_task = false;
-                let stays = self.is_persistent && !has_failed && !self.is_in_grace;
+                let stays = !has_failed && !self.is_in_grace;
                 Ok((!stays).then_some(ExitCode::SUCCESS))
             }
             Some(Outcome::Exited(code)) => {
