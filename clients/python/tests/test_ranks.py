@@ -10,6 +10,7 @@ from pathlib import Path
 from unittest import mock
 
 import ringrift
+from ringrift.loop.inbox import Inbox
 from ringrift.spec import fresh_id
 
 from .test_executor import wait_until
@@ -116,6 +117,15 @@ class OwnProcesses(WithLoop):
         training = self.started(SPAWNING.replace("METHOD", "spawn").replace("BODY", "step.log(loss=float('nan'))"))
         with self.assertLogs("ringrift"):
             self.assertEqual(training.wait(timeout=SECONDS_MAX)["diverged"], 1)
+
+    def test_the_half_line_of_a_killed_one_hides_no_other(self):
+        inbox = Inbox(self.directory)
+        for half in ('{"loss": 1', '{"a}'):
+            inbox.send({"games": 1})
+            with inbox._file.open("a") as lines:
+                lines.write(half)
+            inbox.send({"games": 2})
+            self.assertEqual(inbox.take(), [{"games": 1}, {"games": 2}])
 
     def test_only_one_may_divide_the_step(self):
         waits = "[time.sleep(0.1) for _ in iter((step.out / 'refused').exists, True)]"

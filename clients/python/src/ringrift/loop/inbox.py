@@ -11,6 +11,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from ..problem import invalid
+from .ranks import REMEDY
 
 
 class Inbox:
@@ -27,7 +28,8 @@ class Inbox:
         try:
             with self._file.open("a") as lines:
                 fcntl.flock(lines, fcntl.LOCK_EX)
-                lines.write(f"{json.dumps(numbers)}\n")
+                # The sender before may have been killed in the middle of its line.
+                lines.write(f"\n{json.dumps(numbers)}\n")
         except OSError as error:
             problem = f"cannot reach its step from this process ({error}); return the numbers instead"
             raise invalid("step.log", problem) from None
@@ -36,10 +38,12 @@ class Inbox:
         """The numbers that have come since the last call, in their order."""
         if not self._file.exists():
             return []
+        sent = []
         with self._file.open("r+") as lines:
             fcntl.flock(lines, fcntl.LOCK_EX)
-            # A sender may have been killed in the middle of its line.
-            sent = [json.loads(line) for line in lines if line.endswith("}\n")]
+            for line in lines:
+                with contextlib.suppress(json.JSONDecodeError):
+                    sent.append(json.loads(line))
             lines.truncate(0)
         return sent
 
@@ -56,6 +60,5 @@ class Inbox:
             try:
                 fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
             except BlockingIOError:
-                remedy = "let RingRift start the ranks, with @loop.train(processes=N)"
-                raise invalid("step.parts", f"runs in two processes that train has started; {remedy}") from None
+                raise invalid("step.parts", f"runs in two processes that train has started; {REMEDY}") from None
             yield

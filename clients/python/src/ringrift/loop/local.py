@@ -16,7 +16,7 @@ from ..problem import invalid
 from ..relaunch import RelaunchGuard
 from . import ranks, source
 from .roles import Roles
-from .serving import RELAUNCH_REMEDY, report
+from .serving import report
 
 START = "import sys; sys.path[0] = sys.argv[1]; from ringrift.loop.local import serve; serve(*sys.argv[2:])"
 EXIT_SECONDS_MAX = 10
@@ -105,7 +105,7 @@ def serve(descriptor: str, file: str) -> None:
     roles: Roles | None = None
     # As on a node, `__main__` is a module, so that no library takes the user's file for it.
     sys.modules["__main__"].__spec__ = __spec__
-    guard = RelaunchGuard(file, RELAUNCH_REMEDY)
+    guard = RelaunchGuard(file, ranks.REMEDY)
     while True:
         guard.end_call()
         try:

@@ -8,7 +8,10 @@ import time
 from pathlib import Path
 
 VARIABLE = "RINGRIFT_RANK"
-PAUSE_SECONDS_MIN, PAUSE_SECONDS_MAX = 0.0005, 0.02
+PAUSE_SECONDS_MIN = 0.0005
+PAUSE_SECONDS_MAX = 0.02
+REMEDY = "let RingRift start the ranks, with @loop.train(processes=N)"
+"""For a trainer that starts ranks in a way that cannot work."""
 
 
 class Ranks:
@@ -32,23 +35,21 @@ class Ranks:
         if self._directory is None:
             return
         self._meetings += 1
-        self._directory.mkdir(exist_ok=True)
-        (self._directory / f"{self.own}.{self._meetings}").touch()
-        self._await(self._directory, str(self._meetings))
+        self._attend(self._directory, str(self._meetings))
 
     def end(self) -> None:
         """Waits for all, and closes their process group, so that the next step can open its own."""
         if self._directory is None:
             return
-        self._directory.mkdir(exist_ok=True)
-        (self._directory / f"{self.own}.end").touch()
-        self._await(self._directory, "end")
+        self._attend(self._directory, "end")
         distributed = sys.modules.get("torch.distributed")
         if distributed and distributed.is_available() and distributed.is_initialized():
             distributed.destroy_process_group()
 
-    def _await(self, directory: Path, meeting: str) -> None:
+    def _attend(self, directory: Path, meeting: str) -> None:
         """This needs no timeout, since a rank that fails ends the others."""
+        directory.mkdir(exist_ok=True)
+        (directory / f"{self.own}.{meeting}").touch()
         pause = PAUSE_SECONDS_MIN
         for rank in range(self.count):
             while not any((directory / f"{rank}.{name}").exists() for name in (meeting, "end")):

@@ -16,14 +16,13 @@ from typing import IO, Any
 from ..problem import RingRiftError
 from ..protocol import decline, take_streams
 from ..relaunch import RelaunchGuard
-from . import source
+from . import ranks, source
 from .roles import Roles
 from .streaming import Payload
 
 PREFIX = "RINGRIFT_"
 ERROR_CHARACTERS_MAX = 2_000
 """The task's log has the rest."""
-RELAUNCH_REMEDY = "let RingRift start the ranks, with @loop.train(processes=N)"
 
 
 class Tasks:
@@ -48,7 +47,7 @@ class Tasks:
 
 
 def serve(file: Path) -> None:
-    guard = RelaunchGuard(str(file), RELAUNCH_REMEDY)
+    guard = RelaunchGuard(str(file), ranks.REMEDY)
     if f"{PREFIX}OUT" in os.environ:
         return run_once(file)
     lines, replies = take_streams()
