@@ -124,6 +124,9 @@ async fn a_small_upload_that_fails_in_an_outage_does_not_restart_a_large_one() {
     node.put_named("model", &large()).await;
     let small = node.put_named("notes", b"small").await;
     store.gets(1, "403 put", &small).await;
+    // A round that has failed is followed by a listing. No round begins while that fails, so the next has both uploads.
+    store.fail("403 list|begin|put .*/blobs/");
+    store.gets(1, "403 list", "").await;
     store.fail("503 part2\n503 put .*/blobs/");
     store.gets(1, "503 put", &small).await;
     store.fail("503 part2|put|list");
