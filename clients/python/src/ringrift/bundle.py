@@ -21,6 +21,7 @@ PRECOMPILED = {
     "ringrift/freshness.py",
     "ringrift/isolation.py",
     "ringrift/masking.py",
+    "ringrift/of_process.py",
     "ringrift/pickle_context.py",
     "ringrift/relaunch.py",
     "cloudpickle/cloudpickle.py",

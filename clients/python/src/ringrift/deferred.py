@@ -1,7 +1,8 @@
-"""Annotations and lazy imports, which Python evaluates only at their first use, in forms that can be pickled."""
+"""Forms that can be pickled for annotations, type aliases and lazy imports, which Python evaluates at first use."""
 
 from __future__ import annotations
 
+import builtins
 import contextlib
 import dis
 import functools
@@ -9,8 +10,14 @@ import importlib
 import inspect
 import sys
 import types
+import typing
 from collections.abc import Iterator
 from typing import Any, Callable
+
+ALIAS: Any = getattr(typing, "TypeAliasType", None)
+SENTINEL: Any = getattr(builtins, "sentinel", None)
+NAMED_TYPES: tuple[type, ...] = tuple(kind for kind in (ALIAS, SENTINEL) if kind)
+"""Pickle writes only the names of their instances, as it does for classes."""
 
 
 @functools.lru_cache(maxsize=4096)
@@ -48,6 +55,40 @@ def is_forward_reference(value: Any) -> bool:
     """Whether it is an annotation that holds all globals of its module, as in a dataclass that names itself."""
     module = sys.modules.get("annotationlib")
     return module is not None and type(value) is module.ForwardRef
+
+
+def reduce_named(value: Any) -> Any:
+    """An alias or a sentinel by value, if the script has defined it."""
+    if value.__module__ != "__main__":
+        return NotImplemented
+    if type(value) is SENTINEL:
+        return new_sentinel, (value.__name__, repr(value))
+    try:
+        meaning = value.__value__
+    except Exception:
+        meaning = Any
+    # The meaning comes last, since it may contain the alias.
+    namespace: dict[str, Any] = {}
+    parameters = [parameter.__name__ for parameter in value.__type_params__]
+    return new_alias, (value.__name__, parameters, namespace), (namespace, meaning), None, None, give_meaning
+
+
+def new_sentinel(name: str, text: str) -> Any:
+    """A sentinel belongs to the module of the code that makes it."""
+    return eval("sentinel(name, repr=text)", {"__name__": "__main__", "name": name, "text": text})
+
+
+def new_alias(name: str, parameters: list[str], namespace: dict[str, Any]) -> Any:
+    """Only the statement makes an alias that is evaluated later."""
+    namespace["__name__"] = "__main__"
+    brackets = f"[{', '.join(parameters)}]" if parameters else ""
+    exec(f"type {name}{brackets} = __meaning__", namespace)
+    return namespace[name]
+
+
+def give_meaning(_alias: Any, state: tuple[dict[str, Any], Any]) -> None:
+    namespace, meaning = state
+    namespace["__meaning__"] = meaning
 
 
 def signature_of(function: Callable[..., Any]) -> inspect.Signature:

@@ -18,7 +18,7 @@ from typing import IO, Any, Callable, Optional, TypeVar
 
 import cloudpickle
 
-from . import closures, deferred
+from . import closures, deferred, of_process
 from .pickle_context import IS_FOR_CLUSTER
 
 
@@ -30,7 +30,7 @@ class Shared:
 
 
 CACHED_FUNCTION = type(functools.cache(len))
-DEFINITION_TYPES = (type, types.FunctionType, CACHED_FUNCTION, Shared)
+DEFINITION_TYPES: tuple[type, ...] = (type, types.FunctionType, CACHED_FUNCTION, Shared, *deferred.NAMED_TYPES)
 NUMBER_TYPES = frozenset({int, float, bool, type(None)})
 
 Numbering = Callable[[Any], Optional[int]]
@@ -64,7 +64,7 @@ class Definitions:
             return True
 
         def share(definition: Any) -> int | None:
-            is_local = type(definition) is not Shared and closures.is_local(definition)
+            is_local = type(definition) not in (Shared, *deferred.NAMED_TYPES) and closures.is_local(definition)
             if not (is_local and is_new(definition)):
                 self._add(definition)
             return self._find(definition)
@@ -165,7 +165,7 @@ class Pickler(cloudpickle.CloudPickler):  # type: ignore[misc]
         if deferred.is_forward_reference(value):
             return type(value), (value.__forward_arg__,)
         if not issubclass(type(value), DEFINITION_TYPES):
-            return super().reducer_override(value)
+            return of_process.reduce(value) or super().reducer_override(value)
         if self._blank and closures.has_values(value):
             if blank := self._blank(value):
                 return closures.blank, (blank,), closures.values_of(value), None, None, closures.fill
@@ -184,7 +184,11 @@ class Pickler(cloudpickle.CloudPickler):  # type: ignore[misc]
             return read_only, (value.value,)
         if type(value) is types.FunctionType:
             return self._reduce_function(value)
-        return reduce_cached(value) if type(value) is CACHED_FUNCTION else super().reducer_override(value)
+        if type(value) is CACHED_FUNCTION:
+            return reduce_cached(value)
+        if type(value) in deferred.NAMED_TYPES:
+            return deferred.reduce_named(value)
+        return with_slots(super().reducer_override(value), value)
 
     def _reduce_function(self, function: types.FunctionType) -> Any:
         try:
@@ -227,6 +231,14 @@ def read_only(value: Any) -> Any:
         elif hasattr(type(one), "setflags"):
             one.setflags(write=False)
     return value
+
+
+def with_slots(reduced: Any, kind: type) -> Any:
+    """cloudpickle makes a class without its slots, whose instances the caller's class could then not load."""
+    if reduced is not NotImplemented and reduced[0].__name__ == "_make_skeleton_class" and "__slots__" in vars(kind):
+        _metaclass, _name, _bases, namespace, *_rest = reduced[1]
+        namespace["__slots__"] = vars(kind)["__slots__"]
+    return reduced
 
 
 def reduce_cached(function: Any) -> Any:

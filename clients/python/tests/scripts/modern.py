@@ -2,7 +2,6 @@
 
 import dataclasses
 import functools
-import threading
 import unittest
 from typing import TYPE_CHECKING
 lazy import fractions
@@ -16,7 +15,10 @@ if TYPE_CHECKING:
 
 CLIENT = ringrift.Client()
 # No call may take this along.
-LOCK = threading.Lock()
+OPENINGS = (move for move in ("e4", "d4"))
+PASS = sentinel("PASS")
+type Tree[Leaf] = Leaf | list[Tree[Leaf]]
+type Batch = list[Tensor]
 
 
 @dataclasses.dataclass
@@ -61,6 +63,20 @@ class Modern(unittest.TestCase):
     def test_a_function_may_use_lazy_imports(self):
         self.assertEqual([str(result) for result in CLIENT.map(half, [1, 2])], ["1/2", "1"])
         self.assertEqual(list(CLIENT.map(root_of, ["<game/>"])), ["game"])
+
+    def test_a_function_may_use_type_aliases(self):
+        def count(tree: Tree[int], batch: Batch = ()) -> tuple[int, bool]:
+            return len(tree), "Tree[" in str(Tree.__value__)
+
+        self.assertEqual(list(CLIENT.map(count, [[1, [2]]])), [(2, True)])
+
+    def test_a_sentinel_stays_itself(self):
+        def answer(move):
+            return move is PASS, PASS
+
+        self.assertEqual(list(CLIENT.map(answer, [PASS, 3])), [(True, PASS), (False, PASS)])
+        with CLIENT.executor() as executor:
+            self.assertEqual(executor.submit(answer, PASS).result(), (True, PASS))
 
     def test_a_training_may_have_such_annotations(self):
         loop = ringrift.Training("modern")
