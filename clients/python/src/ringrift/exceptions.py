@@ -7,17 +7,19 @@ caller from unpickling a line that the function merely printed.
 from __future__ import annotations
 
 import base64
+import builtins
 import contextlib
 import hashlib
 import io
 import pickle
 import re
 import sys
+import textwrap
 import traceback
 import types
 import zlib
-from collections.abc import Iterator
-from typing import Any, Callable
+from collections.abc import Iterable, Iterator
+from typing import Any, Callable, NamedTuple
 
 from .masking import NO_SECRETS, TaskSecrets
 from .pickling import Definitions
@@ -29,8 +31,17 @@ TRACEBACK_BYTES_MAX = 1_300
 PICKLE_BYTES_MAX = 64 * 1024
 """A larger attribute is replaced by the start of its text, to keep the log small."""
 CAUSES_MAX = 16
+GROUP: Any = getattr(builtins, "BaseExceptionGroup", ())
+"""Python has groups since 3.11."""
 LOG_PREFIX = "ringrift: pickled exception "
 MARK = re.compile(r"\n\(exception ([0-9a-f]{32})\)")
+
+
+class Link(NamedTuple):
+    """An exception in a chain of causes. A group has a chain for each of its members."""
+
+    error: BaseException
+    members: list[list[Link]]
 
 
 def report(error: BaseException, definitions: Definitions, secrets: TaskSecrets = NO_SECRETS) -> str:
@@ -38,14 +49,43 @@ def report(error: BaseException, definitions: Definitions, secrets: TaskSecrets 
 
     A text is masked before it is cut, since the agent would not recognize a part of a secret.
     """
-    chain = list(causes(error))
-    links = [(forms_of(link, definitions, secrets), link.__suppress_context__) for link in chain]
-    pickled = base64.b64encode(zlib.compress(pickle.dumps(links))).decode()
-    whole = "Caused by ".join(f"{summary_of(link)}\n{steps_of(link)}" for link in chain)
+    chain = chain_of(error, set())
+    pickled = base64.b64encode(zlib.compress(pickle.dumps(dump_chain(chain, definitions, secrets)))).decode()
+    whole = text_of(chain, lambda link: f"{summary_of(link)}\n{steps_of(link)}")
     print(f"{secrets.mask_text(whole)}{LOG_PREFIX}{pickled}", file=sys.__stderr__)
-    short = [f"{short_summary_of(link, secrets)}\n{last_steps_of(link)}" for link in chain]
-    text = cut("Caused by ".join(short), SUMMARY_BYTES_MAX + TRACEBACK_BYTES_MAX).rstrip()
+
+    def short(link: BaseException) -> str:
+        # The traceback of a group is mostly that of asyncio, and would leave no room for its members.
+        return f"{short_summary_of(link, secrets)}\n{'' if isinstance(link, GROUP) else last_steps_of(link)}"
+
+    text = cut(text_of(chain, short), SUMMARY_BYTES_MAX + TRACEBACK_BYTES_MAX).rstrip()
     return f"{text}\n(exception {fingerprint(pickled)})"
+
+
+def mentions(error: BaseException, words: Iterable[str]) -> bool:
+    """Whether the message of the exception, of a cause or of a member has one of these words."""
+    text = text_of(chain_of(error, set()), summary_of)
+    return any(word in text for word in words)
+
+
+def chain_of(error: BaseException, seen: set[int]) -> list[Link]:
+    """A chain ends at a cause that was `seen`: a member may have its own group as its context."""
+    chain: list[Link] = []
+    for link in causes(error):
+        if chain and id(link) in seen:
+            break
+        seen.add(id(link))
+        members = link.exceptions if isinstance(link, GROUP) else ()
+        chain.append(Link(link, [chain_of(member, seen) for member in members]))
+    return chain
+
+
+def text_of(chain: list[Link], describe: Callable[[BaseException], str]) -> str:
+    texts = []
+    for error, members in chain:
+        listed = [f"Member {number}: {text_of(member, describe)}" for number, member in enumerate(members, 1)]
+        texts.append(describe(error) + textwrap.indent("".join(listed), "  "))
+    return "Caused by ".join(texts)
 
 
 def restore(text: str, log: Callable[[], str], definitions: Definitions) -> BaseException | None:
@@ -113,6 +153,11 @@ def forms_of(error: BaseException, definitions: Definitions, secrets: TaskSecret
             return value
         return cut(secrets.mask_text(str(value)), PICKLE_BYTES_MAX)
 
+    if isinstance(error, GROUP):
+        message = portable(error.message)
+        attributes = {name: portable(value) for name, value in vars(error).items()}
+        own = dumps((assemble_group, (type(error), message, attributes)))
+        return [own, dumps((GROUP, (message,)))]
     forms = []
     with contextlib.suppress(Exception):
         arguments, attributes = disassemble(error)
@@ -123,14 +168,24 @@ def forms_of(error: BaseException, definitions: Definitions, secrets: TaskSecret
     return [*forms, dumps((builtin_base(type(error)), (short_summary_of(error, secrets),)))]
 
 
-def load_chain(links: list[tuple[list[bytes], bool]], definitions: Definitions) -> BaseException | None:
+def dump_chain(chain: list[Link], definitions: Definitions, secrets: TaskSecrets) -> list[tuple[Any, ...]]:
+    """For each exception: its forms, whether its cause is explicit, and the chains of any members."""
+    links = []
+    for error, members in chain:
+        dumped = [dump_chain(member, definitions, secrets) for member in members]
+        links.append((forms_of(error, definitions, secrets), error.__suppress_context__, *dumped))
+    return links
+
+
+def load_chain(links: list[tuple[Any, ...]], definitions: Definitions) -> BaseException | None:
     error: BaseException | None = None
-    for forms, is_explicit in reversed(links):
+    for forms, is_explicit, *chains in reversed(links):
+        members = [load_chain(chain, definitions) for chain in chains]
         cause, error = error, None
         for form in forms:
             with contextlib.suppress(Exception):
                 make, arguments = definitions.load(io.BytesIO(form))
-                error = make(*arguments)
+                error = make(*arguments, members) if members else make(*arguments)
                 setattr(error, "__cause__" if is_explicit else "__context__", cause)
             if error is not None:
                 break
@@ -158,6 +213,10 @@ def assemble(kind: type, arguments: tuple[Any, ...], attributes: dict[str, Any])
     return error
 
 
+def assemble_group(kind: type, message: str, attributes: dict[str, Any], members: list[BaseException]) -> Any:
+    return assemble(kind, (message, members), attributes)
+
+
 def builtin_base(kind: type) -> Any:
     return next(base for base in kind.__mro__ if base.__module__ == "builtins")
 
@@ -170,7 +229,7 @@ def subclasses(kind: type[BaseException]) -> Iterator[type]:
 
 def summary_of(error: BaseException) -> str:
     with contextlib.suppress(Exception):
-        return f"{type(error).__name__}: {error}"
+        return "\n".join([f"{type(error).__name__}: {error}", *getattr(error, "__notes__", ())])
     return type(error).__name__
 
 
