@@ -560,7 +560,7 @@ class Client:
 
 def check_options(options: Mapping[str, Any]) -> None:
     """Refuses wrong options of a function before anything is uploaded."""
-    known = [*JobOptions.__annotations__, "reuse"]
+    known = [*JobOptions.__annotations__, "reuse", "own_process"]
     if unknown := sorted(options.keys() - known):
         raise TypeError(f"a task has no option {unknown[0]!r}; it has {', '.join(known)}")
     folder_of(options.get("cwd"), options.get("scratch", False), options.get("upload"))

@@ -13,8 +13,6 @@ PENDING_VARIABLE = "PENDING_OF_RINGRIFT"
 LIBRARIES = ("/site-packages", "/dist-packages")
 GENERATED = ("/tmp", "cache/", "/torchinductor")
 """Libraries write modules into such directories while they run."""
-LASTING_ERRORS = ("CUDA", "HIP error")
-"""After these, a process may be unable to use its GPU."""
 
 
 class Freshness:
@@ -39,9 +37,6 @@ class Freshness:
                 homes = tuple(os.path.join(entry, name.partition(".")[0]) for entry in self._path)
                 is_generated = not file.startswith(homes) and any(word in file for word in GENERATED)
                 self._is_spoilt |= not is_generated and self._stamps[file][0] > self._started_ns
-
-    def note_error(self, text: str) -> None:
-        self._is_spoilt |= any(word in text for word in LASTING_ERRORS)
 
     def restart_if_stale(self, line: str, tasks: IO[str], replies: IO[bytes]) -> None:
         """The agent sends one task at a time, so no input but `line` is lost."""

@@ -63,6 +63,7 @@ def task(function: Optional[Callable[..., Any]] = None, /, *, cpus: float = 0.0,
     as `gpus`, `attempts`, `timeout`, `upload`, `setup` and `output`. Without options, `@ringrift.task` is enough.
 
     With `reuse=True`, calls may get the workers of an earlier run that had the same options and code.
+    With `own_process=True`, each call gets a new process that exits normally, as experiment trackers and `atexit` need.
 
     For `retry_on`, an exception counts as `exit:1`, and `sys.exit(75)` as `exit:75`.
     """

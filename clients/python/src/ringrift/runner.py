@@ -6,11 +6,13 @@ the function prints goes to the standard error, so that it never looks like a re
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import gc
 import io
 import itertools
 import json
+import logging
 import os
 import sys
 import traceback
@@ -21,7 +23,7 @@ from .freshness import Freshness, pending_lines
 from .isolation import Frozen
 from .masking import TaskSecrets
 from .pickling import Definitions, load_function
-from .protocol import DECLINED, SETTINGS_VARIABLE, VERSION, take_streams
+from .protocol import DECLINED, SETTINGS_VARIABLE, VERSION, WORK_ID_VARIABLE, take_streams
 from .relaunch import RelaunchGuard
 from .values import BYTES_VARIABLE, FIRST_PACK_VARIABLE, PIECES, RETRY_VARIABLE, VARIABLE, reply, unpack, unsealed
 
@@ -30,6 +32,8 @@ Call = Callable[[Dict[str, Any]], Any]
 FUNCTIONS_KEPT = 4
 """A loop may alternate between a few functions, but each may hold a model."""
 GPU_VARIABLES = ("CUDA_VISIBLE_DEVICES", "ROCR_VISIBLE_DEVICES")
+LASTING_ERRORS = ("CUDA", "HIP error")
+"""After these, a process may be unable to use its GPU."""
 RELAUNCH_REMEDY = 'submit the script as a command, or let the library spawn its ranks, as with strategy="ddp_spawn"'
 
 
@@ -40,8 +44,9 @@ class Declined(Exception):
 class Runner:
     """Serves one run after the other. It keeps their latest functions, and so the state of their globals."""
 
-    def __init__(self, freshness: Freshness) -> None:
-        self._freshness = freshness
+    def __init__(self) -> None:
+        self.is_spoilt = False
+        self._directory = os.getcwd()
         # A function may remove a secret from the environment once it has read it.
         self._first_env = dict(os.environ)
         self._kept: Dict[str, Tuple[Call, Definitions]] = {}
@@ -52,6 +57,8 @@ class Runner:
         settings = json.loads(os.environ.pop(SETTINGS_VARIABLE, "{}"))
         may_be_bytes = os.environ.pop(BYTES_VARIABLE, "") == "accepted"
         secrets = TaskSecrets({name: self._first_env.get(name, "") for name in settings.get("secrets", ())})
+        imitate_caller(settings)
+        self._return_to_directory()
         try:
             call, definitions = self._load(os.environ[VARIABLE])
         except Exception as error:
@@ -61,15 +68,17 @@ class Runner:
             call = functools.partial(in_scratch, call)
 
         def answer(task: Dict[str, Any]) -> Iterable[bytes]:
+            self._return_to_directory()
             try:
                 return reply(task["id"], call(task["payload"]), definitions, may_be_bytes, secrets)
             except Declined as error:
                 return failure(task, error=f"{DECLINED}{error}")
             except BaseException as error:  # The function may call sys.exit.
-                from .exceptions import report
+                from .exceptions import mentions, report
 
                 sys.stdout.flush()
-                self._freshness.note_error(text := report(error, definitions, secrets))
+                text = report(error, definitions, secrets)
+                self.is_spoilt = mentions(error, LASTING_ERRORS)
                 # A Python program would exit with this code.
                 code = error.code if isinstance(error, SystemExit) and isinstance(error.code, int) else 1
                 return failure(task, error=text, retry="exit" in retry_on or f"exit:{code}" in retry_on)
@@ -78,6 +87,11 @@ class Runner:
                 sys.stderr.flush()
 
         return answer
+
+    def _return_to_directory(self) -> None:
+        # A call may have removed it.
+        with contextlib.suppress(OSError):
+            os.chdir(self._directory)
 
     def _load(self, text: str) -> Tuple[Call, Definitions]:
         if self._kept and text not in self._kept and any(map(os.environ.get, GPU_VARIABLES)):
@@ -100,9 +114,15 @@ class Runner:
 
 def main() -> None:
     tasks, replies = take_streams()
-    sys.path[1:1] = map(os.path.abspath, json.loads(os.environ.get(SETTINGS_VARIABLE, "{}")).get("path", ()))
-    lines, freshness = itertools.chain(pending_lines(), tasks), Freshness()
-    runner = Runner(freshness)
+    settings = json.loads(os.environ.get(SETTINGS_VARIABLE, "{}"))
+    sys.path[1:1] = map(os.path.abspath, settings.get("path", ()))
+    lines: Iterable[str] = itertools.chain(pending_lines(), tasks)
+    if settings.get("own_process"):
+        from .forking import fork_for_each
+
+        lines, replies = fork_for_each(lines, replies, forwards_sigterm=settings["sigterm"] == "main")
+    freshness = Freshness()
+    runner = Runner()
     guard = RelaunchGuard(sys.argv[0], RELAUNCH_REMEDY)
     answer = attempt = variables = None
     for line in lines:
@@ -116,12 +136,25 @@ def main() -> None:
         if attempt != task["attempt"]:
             attempt = task["attempt"]
             os.environ["RINGRIFT_ATTEMPT"] = str(attempt)
+        os.environ[WORK_ID_VARIABLE] = task["id"]
         reply_parts = answer(task)
         guard.end_call()
         replies.writelines(reply_parts)
         if variables:
             freshness.note_imports()
         replies.flush()
+        if runner.is_spoilt and not settings.get("own_process"):
+            # The next task gets a new worker. A normal exit may wait for the GPU.
+            os._exit(0)
+
+
+def imitate_caller(settings: Dict[str, Any]) -> None:
+    sys.argv[:] = settings.get("argv", sys.argv)
+    if "log_level" in settings:
+        logging.root.setLevel(settings["log_level"])
+    # A handler on the root would make the function's own `basicConfig` do nothing.
+    if logging.lastResort:
+        logging.lastResort.setLevel(logging.NOTSET)
 
 
 def failure(task: Dict[str, Any], **fields: Any) -> Iterable[bytes]:

@@ -15,7 +15,7 @@ from collections.abc import Hashable, Iterable, Mapping
 from pathlib import Path
 from typing import Any, Callable
 
-from . import blobs, bundle
+from . import blobs, bundle, surroundings
 from .attachment import Fingerprint
 from .blobs import REFERENCE, Uploads
 from .capture import Code
@@ -65,6 +65,10 @@ class Shipment:
         command = [*self._runner(options), name]
         job = {**options, **self._directory(options), "command": command, "env": environment_of(options)}
         settings = settings_of(options)
+        imitated = surroundings.settings_for(self.definitions.known)
+        surroundings.warn_of_differences(self.definitions.known, job["env"])
+        if job.pop("own_process", False):
+            settings.update(own_process=True, sigterm=options.get("sigterm"))
         reuse = job.pop("reuse", False)
         if self._has_blobs:
             job["env"][BYTES_VARIABLE] = "wanted"
@@ -73,8 +77,10 @@ class Shipment:
             shared = repr((reuse, settings, sorted(job["env"].items()))).encode()
             job["env"][REUSE_VARIABLE] = hashlib.blake2b(shared, digest_size=12).hexdigest()
         if fingerprint:
-            context = job, settings, root_of(options), queue_of(options.get("queue"))
+            context = job, settings, root_of(options), queue_of(options.get("queue")), imitated.get("argv")
             self.fingerprint = settings["fingerprint"] = fingerprint.end((function, numbers, fixed, context))
+        # A warm worker takes these anew with each run, so they do not count for its reuse.
+        settings.update(imitated)
         env = {VARIABLE: pickled, SETTINGS_VARIABLE: json.dumps(settings), **(packs.env if packs else {}), **job["env"]}
         return {**job, "count": len(numbers or rows), "each": rows or None, "env": env, "persistent": True}
 
