@@ -23,5 +23,8 @@ class Scripts(unittest.TestCase):
     def test_isolated_calls(self) -> None:
         self.passes("isolated.py")
 
+    def test_calls_beside_a_process_pool(self) -> None:
+        self.passes("pool.py")
+
     def test_python_3_15(self) -> None:
         self.passes("modern.py", "python3.15")
