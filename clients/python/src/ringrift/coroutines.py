@@ -75,7 +75,11 @@ def pausing(
             reached = await asyncio.to_thread(step, operation)
             if isinstance(reached, Ended):
                 return reached.result
-            await asyncio.sleep(reached)
+            try:
+                await asyncio.sleep(reached)
+            except asyncio.CancelledError:
+                operation.close()
+                raise
 
     return call
 

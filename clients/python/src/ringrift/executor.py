@@ -36,14 +36,20 @@ PARALLELISM_MAX = 20_000
 class Awaited(Future[Any]):
     """Sets an event when its caller waits for it, and so submits no further call."""
 
-    def __init__(self, is_awaited: threading.Event) -> None:
+    def __init__(self, is_awaited: threading.Event, outlasts_interrupt: bool) -> None:
         super().__init__()
         self._is_awaited = is_awaited
+        self._outlasts_interrupt = outlasts_interrupt
 
     def result(self, timeout: float | None = None) -> Any:
         if not self.done():
             self._is_awaited.set()
-        return super().result(timeout)
+        try:
+            return super().result(timeout)
+        except KeyboardInterrupt:
+            if self._outlasts_interrupt and not self.done():
+                LOG.warning("the running calls of this executor go on; cancel them with executor.terminate_workers()")
+            raise
 
 
 class Executor(concurrent.futures.Executor):
@@ -70,6 +76,7 @@ class Executor(concurrent.futures.Executor):
         self._codes: list[tuple[dict[str, Any], Code]] = []
         """For each set of options, the code that further calls may join."""
         self._has_warned = False
+        self._is_entered = False
         self._unfinished: set[Future[Any]] = set()
         self._is_shut_down = self._is_aborted = False
         self._thread: threading.Thread | None = None
@@ -77,7 +84,7 @@ class Executor(concurrent.futures.Executor):
     def submit(self, fn: Callable[..., Result], /, *args: Any, **kwargs: Any) -> Future[Result]:
         """Schedules `fn(*args, **kwargs)` as they are now. The options of a `task` override those of the executor."""
         function, options = (fn.function, fn.options) if isinstance(fn, Task) else (fn, {})
-        future: Future[Result] = Awaited(self._is_awaited)
+        future: Future[Result] = Awaited(self._is_awaited, outlasts_interrupt=not self._is_entered)
         self._check_open()
         try:
             if self._snapshots:
@@ -121,6 +128,10 @@ class Executor(concurrent.futures.Executor):
         """Shuts down without waiting, and stops the running calls too."""
         self._is_aborted = True
         self.shutdown(wait=False, cancel_futures=True)
+
+    def __enter__(self) -> Executor:
+        self._is_entered = True
+        return self
 
     def __exit__(self, kind: type[BaseException] | None, *_error: object) -> None:
         # Ctrl-C reaches the workers of a process pool by itself.

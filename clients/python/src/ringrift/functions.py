@@ -135,6 +135,9 @@ class Calls(Generic[Result]):
                         time.sleep(pause)
                         may_have_more = True
                 pause = min(pause * POLL_GROWTH, POLL_SECONDS_MAX)
+        except KeyboardInterrupt:
+            self.run._note_interrupt()
+            raise
         finally:
             view.close()
 

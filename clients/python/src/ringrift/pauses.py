@@ -6,11 +6,14 @@ pauses, and a coroutine lets others run, so both share one logic.
 
 from __future__ import annotations
 
+import contextlib
 import time
 from typing import Generator, Generic, TypeVar, Union
 
 Result = TypeVar("Result")
 Pausing = Generator[float, None, Result]
+INTERRUPTS = (KeyboardInterrupt, GeneratorExit)
+"""An operation gets the second one if it is interrupted in a pause."""
 
 
 class Ended(Generic[Result]):
@@ -30,8 +33,9 @@ def step(operation: Pausing[Result]) -> Union[float, Ended[Result]]:
 
 def finish(operation: Pausing[Result]) -> Result:
     """Runs an operation to its end, and sleeps in its pauses."""
-    while True:
-        reached = step(operation)
-        if isinstance(reached, Ended):
-            return reached.result
-        time.sleep(reached)
+    with contextlib.closing(operation):
+        while True:
+            reached = step(operation)
+            if isinstance(reached, Ended):
+                return reached.result
+            time.sleep(reached)

@@ -17,9 +17,9 @@ from urllib.parse import quote
 
 from . import blobs, fetching, patience, staleness
 from .agents import PASSING_CODES, Agents
-from .pauses import Pausing, finish
+from .pauses import INTERRUPTS, Pausing, finish
 from .problem import RingRiftError
-from .progress import Progress, notice, warn_once
+from .progress import LOG, Progress, notice, warn_once
 from .spec import present
 from .values import PICKLED
 from .views import RunStatusView
@@ -77,8 +77,15 @@ class Run:
         view = Progress(is_quiet=not progress)
         try:
             return Outcome(self, (yield from self._looking(view, time.monotonic(), timeout)))
+        except INTERRUPTS:
+            self._note_interrupt()
+            raise
         finally:
             view.close()
+
+    def _note_interrupt(self) -> None:
+        remedy = f"client.run({self.run_id!r}).cancel(), or `ringrift cancel {self.run_id}`"
+        LOG.warning("%s goes on; cancel it with %s", self.run_id, remedy)
 
     def _looking(self, view: Progress, began: float, timeout: Optional[float]) -> Pausing[RunStatus]:
         """Looks at the run until it has ended. Agents may come and go meanwhile."""

@@ -17,7 +17,7 @@ from .loop.changes import patch_of
 from .loop.definition import Training
 from .loop.request import as_json, merged
 from .loop.submission import root_of, uploaded
-from .pauses import Pausing, finish
+from .pauses import INTERRUPTS, Pausing, finish
 from .problem import RingRiftError, invalid
 from .progress import LOG
 from .run import POLL_GROWTH, POLL_SECONDS_MAX, POLL_SECONDS_MIN, Results, Run, is_passing
@@ -224,6 +224,13 @@ class TrainingRun:
         self, progress: bool = False, timeout: float | None = None, *, generation: int | str | None = None
     ) -> Pausing[dict[str, Any]]:
         last = None if generation is None else number_of(generation)
+        try:
+            return (yield from self._looking(progress, timeout, last))
+        except INTERRUPTS:
+            LOG.warning("%s goes on; stop it with client.training(%r).pause()", self.training_id, self.training_id)
+            raise
+
+    def _looking(self, progress: bool, timeout: float | None, last: int | None) -> Pausing[dict[str, Any]]:
         began = heard = time.monotonic()
         pause, notices, why = POLL_SECONDS_MIN, Notices(progress), ["no agent replies"]
         with contextlib.suppress(RingRiftError):
