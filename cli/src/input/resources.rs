@@ -9,7 +9,7 @@ use ringrift_wire::work;
 #[derive(Debug, Clone, Copy, Default, Args)]
 pub(crate) struct Resources {
     /// CPUs that each item reserves, such as `0.5`.
-    #[arg(long)]
+    #[arg(long, alias = "cpus")]
     pub(crate) cpu: Option<f64>,
     /// Mebibytes of memory that each item reserves.
     #[arg(long, value_name = "MIB")]

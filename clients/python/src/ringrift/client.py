@@ -63,6 +63,7 @@ class JobOptions(TypedDict, total=False):
     max_failures: Optional[int]
     priority: int
     cpu: float
+    cpus: float
     gpus: float
     memory_mib: int
     gpu_memory_mib: int
@@ -173,6 +174,7 @@ class Client:
         max_failures: Optional[int] = None,
         priority: int = 50,
         cpu: float = 0.0,
+        cpus: float = 0.0,
         gpus: float = 0.0,
         memory_mib: int = 0,
         gpu_memory_mib: int = 0,
@@ -210,6 +212,7 @@ class Client:
         - `max_failures`: the run ends early when more tasks than this have failed.
         - `priority`: 0 to 100; larger numbers run first.
         - `cpu`, `gpus`, `memory_mib`: what each task reserves on its node; `disk_free_mib`: what must be free.
+          `cpus` is another name for `cpu`.
         - `gpu_memory_mib`: memory that a task needs on a GPU. Without `gpus` it reserves that part of one.
         - `stay_seconds`: tasks begin only on nodes that stay for so long. Rented machines go away at a known time.
         - `labels`: labels that a node must have.
@@ -238,7 +241,7 @@ class Client:
             max_failures=max_failures,
             priority=priority,
             resources=resources_of(
-                cpu=cpu,
+                cpu=cpus or cpu,
                 gpus=gpus,
                 memory_mib=memory_mib,
                 gpu_memory_mib=gpu_memory_mib,
@@ -394,6 +397,7 @@ class Client:
         labels: Optional[Mapping[str, str]] = None,
         priority: Optional[int] = None,
         cpu: float = 0.0,
+        cpus: float = 0.0,
         gpus: float = 0.0,
         memory_mib: int = 0,
     ) -> Run:
@@ -437,7 +441,7 @@ class Client:
             baselines=list(baselines),
             stop=stop,
             play=present(**games, bench=bench, priority=priority, env=env, labels=labels, **workspace),
-            resources=resources_of(cpu=cpu, gpus=gpus, memory_mib=memory_mib),
+            resources=resources_of(cpu=cpus or cpu, gpus=gpus, memory_mib=memory_mib),
         )
         spec = cast(RunSpec, {"gauntlet": gauntlet})
         return self._submit(run_id or fresh_id("gauntlet"), queue, spec)
@@ -466,6 +470,7 @@ class Client:
         labels: Optional[Mapping[str, str]] = None,
         priority: Optional[int] = None,
         cpu: float = 0.0,
+        cpus: float = 0.0,
         gpus: float = 0.0,
         memory_mib: int = 0,
     ) -> Run:
@@ -483,7 +488,7 @@ class Client:
             pairs=pairs,
             gauntlet=gauntlet,
             play=present(**games, bench=bench, priority=priority, env=env, labels=labels, **workspace),
-            resources=resources_of(cpu=cpu, gpus=gpus, memory_mib=memory_mib),
+            resources=resources_of(cpu=cpus or cpu, gpus=gpus, memory_mib=memory_mib),
         )
         spec = cast(RunSpec, {"tournament": tournament})
         return self._submit(run_id or fresh_id("tournament"), queue, spec)

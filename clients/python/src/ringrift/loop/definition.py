@@ -53,6 +53,8 @@ class Role:
     def __call__(self, /, **options: Any) -> Callable[[Function], Function]: ...
 
     def __call__(self, function: Any = None, /, **options: Any) -> Any:
+        if "cpus" in options and "cpu" in OPTIONS[self.name]:
+            options["cpu"] = options.pop("cpus")
         if unknown := sorted(options.keys() - set(OPTIONS[self.name])):
             raise invalid(self.name, f"has no option {unknown[0]!r}; it has {', '.join(OPTIONS[self.name])}")
         if "keep" in options:
