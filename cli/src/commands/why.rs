@@ -65,7 +65,7 @@ async fn of_run(client: &Client, id: &str, json: bool) -> Result<ExitCode, Failu
             output::line("the others wait for the run's own limit, --parallelism");
         }
     }
-    if status.running > 0
+    if status.standstill().is_none()
         && let Some(reason) = status.waits.first()
     {
         output::line(&format!(

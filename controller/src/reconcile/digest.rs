@@ -226,9 +226,10 @@ fn waiting(run: &RunStatus) -> Reason {
         PendingReason::InLine => Reason::InLine,
         PendingReason::NoClaimer => Reason::NoClaimer,
         // Only items of arrays wait for the first, and runs have no arrays.
-        PendingReason::ArrayFull | PendingReason::SettingUp | PendingReason::Unknown(_) => {
-            Reason::WaitingForWorkers
-        }
+        PendingReason::ArrayFull
+        | PendingReason::SettingUp
+        | PendingReason::Deadlock
+        | PendingReason::Unknown(_) => Reason::WaitingForWorkers,
     }
 }
 

@@ -14,7 +14,7 @@ use utoipa::ToSchema;
 
 use crate::builds::Builds;
 use crate::usage::BudgetStatus;
-use crate::work::{Pending, Resources};
+use crate::work::{Pending, PendingReason, Resources};
 
 /// Reply of `POST /runs` and `POST /gauntlet/execute`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
@@ -266,10 +266,12 @@ impl RunStatus {
         ))
     }
 
-    /// Why none of its items runs; `None` while one does.
+    /// Why none of its items runs; `None` while one does, unless that is in a deadlock.
     #[must_use]
     pub fn standstill(&self) -> Option<&Pending> {
-        if self.running == 0 { self.waits.first() } else { None }
+        let first = self.waits.first()?;
+        let stands_still = self.running == 0 || first.reason == PendingReason::Deadlock;
+        stands_still.then_some(first)
     }
 }
 

@@ -22,6 +22,7 @@ from .loop.definition import Training
 from .loop.request import merged
 from .pauses import Pausing, finish
 from .problem import RingRiftError, invalid
+from .protocol import WORK_ID_VARIABLE
 from .run import Results, Run
 from .shipping import Shipment
 from .snapshots import Snapshots
@@ -29,6 +30,7 @@ from .spec import Command, Grid, argv_of, folder_of, fresh_id, present, resource
 from .spec import failures_of, patterns_of, queue_of, with_activated
 from .tables import table_fields
 from .training_run import TrainingRun
+from .values import CALLER_VARIABLE
 from .wire import Budget, Contestant, Hypotheses, Peer, RunSpec, Status, Submit, Submitted, UsageTable
 
 if TYPE_CHECKING:
@@ -225,12 +227,18 @@ class Client:
         rows = None if each is None else rows_of(each)
         if rows == []:
             raise invalid("each", "must have an entry for each task, but is empty")
+        workspace = self._workspace(cwd, scratch, upload, setup, output)
+        if upload is None:
+            env = with_activated(env, os.environ)
+        # A run with an id of the user's may be submitted again from elsewhere, and must then be the same.
+        if run_id is None and WORK_ID_VARIABLE in os.environ:
+            env = {**(env or {}), CALLER_VARIABLE: os.environ[WORK_ID_VARIABLE]}
         job = present(
             argv=argv_of(command),
             completions=count,
             **({} if rows is None else table_fields(rows, blobs.Uploads(self._agents))),
-            **self._workspace(cwd, scratch, upload, setup, output),
-            env=with_activated(env, os.environ) if upload is None else env,
+            **workspace,
+            env=env,
             on_disconnect=on_disconnect,
             grace_seconds=None if grace is None else math.ceil(grace),
             sigterm=sigterm,

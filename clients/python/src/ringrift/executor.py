@@ -13,7 +13,7 @@ from typing import Any, Callable, TypeVar
 from .batch import Batch, Call, Spent, begin, fail, forget
 from .capture import Code
 from .functions import Calls, Task
-from .progress import LOG
+from .progress import LOG, warn_of_deadlock
 from .run import POLL_SECONDS_MAX, POLL_SECONDS_MIN
 from .runner import apply
 from .snapshots import Snapshots
@@ -225,6 +225,8 @@ class Executor(concurrent.futures.Executor):
     def _explain(self, batches: list[Batch]) -> None:
         """Says why no call runs, and once what else needs attention."""
         statuses = [batch.status for batch in batches if batch.status]
+        for status in statuses:
+            warn_of_deadlock(status)
         is_busy = any(status["running"] for status in statuses)
         for batch in batches:
             if batch.status and not is_busy:

@@ -41,6 +41,7 @@ class Progress:
         for warning in status.get("warnings", ()):
             if status["phase"] != "active":
                 warn_once(f"{status['run_id']}: {warning}")
+        warn_of_deadlock(status)
         if self._is_quiet:
             self.explain(status)
             return
@@ -75,9 +76,16 @@ class Progress:
         waits = status.get("waits")
         if not waits or status["running"] or time.monotonic() < self._next_line:
             return
-        if waits[0]["reason"] not in self._explained:
+        if waits[0]["reason"] not in (*self._explained, "deadlock"):
             self._explained.add(waits[0]["reason"])
             LOG.warning("%s %s", status["run_id"], notice(status))
+
+
+def warn_of_deadlock(status: RunStatus) -> None:
+    """Unlike other waits, it also concerns a run whose tasks are running."""
+    for wait in status.get("waits", ()):
+        if wait["reason"] == "deadlock":
+            warn_once(f"{status['run_id']} waits: {wait['message']}")
 
 
 def bar(name: str, unit: str) -> Any:

@@ -286,6 +286,7 @@ PendingReason = Literal[
     "in_line",
     "no_claimer",
     "cluster_unhealthy",
+    "deadlock",
 ]
 
 

@@ -326,8 +326,11 @@ pub(crate) fn statuses<'a>(
         let mut waits = match machine.why_no_items(run) {
             Some(reason) => vec![reason],
             None => {
-                let first =
-                    if explained < EXPLAINED_MAX { machine.first_held_up(&run.id) } else { None };
+                let first = if explained < EXPLAINED_MAX {
+                    machine.first_held_up(&run.id).or_else(|| machine.first_caller(&run.id))
+                } else {
+                    None
+                };
                 explained += usize::from(first.is_some());
                 first.map(|item| explainer.why(item)).unwrap_or_default()
             }

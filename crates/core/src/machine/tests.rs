@@ -7,6 +7,7 @@ mod bounds;
 mod changes;
 mod claims;
 mod data;
+mod deadlocks;
 mod dependencies;
 mod events;
 mod health;

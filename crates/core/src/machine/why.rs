@@ -1,5 +1,6 @@
 //! Finds out why an item does not run yet.
 
+mod deadlock;
 mod forecast;
 mod room;
 mod threads;
@@ -108,6 +109,9 @@ impl Explainer<'_> {
         let Some(item) = self.machine.find(id) else {
             return Vec::new();
         };
+        if let Some(deadlock) = self.deadlock(id) {
+            return vec![deadlock];
+        }
         match &item.state {
             state if state.is_suspended() => {
                 let run = item.origin().map(|origin| &origin.run);

@@ -1,6 +1,7 @@
 //! The reasons for which an item waits, as plain data. The machine finds the reason that applies. The views
 //! of an item, of the queue and of a run show it, and a metric counts the items of each reason.
 
+mod deadlock;
 mod outlook;
 mod reservation;
 
@@ -10,6 +11,7 @@ use alloc::vec;
 use alloc::vec::Vec;
 use core::fmt;
 
+pub use deadlock::Deadlock;
 pub use outlook::{Forecast, Outlook};
 pub use reservation::Reservation;
 
@@ -199,6 +201,8 @@ pub enum Reason {
         /// The bound.
         limit: u64,
     },
+    /// The tasks that hold its room wait for nested runs, which need that room too.
+    Deadlock(Deadlock),
     /// Other items are ahead of it.
     InLine {
         /// Number of items ahead of it. Counting stops at a limit.
@@ -286,6 +290,7 @@ impl Reason {
             Self::TooHeavy { .. } => "too_heavy",
             Self::Capped(..) | Self::InLine { .. } => "in_line",
             Self::NoClaimer { .. } => "no_claimer",
+            Self::Deadlock(_) => "deadlock",
         }
     }
 
@@ -302,6 +307,7 @@ impl Reason {
             | Self::Unhealthy(_)
             | Self::Avoids(_) => Vec::new(),
             Self::Prefers(left) | Self::AbsentHolders(left) => vec![("left_ms", left.0)],
+            Self::Deadlock(deadlock) => vec![("callers", count(&deadlock.callers))],
             Self::Capped(_, cap) => vec![("max_priority", u64::from(*cap))],
             Self::AfterRun { run: _, others } | Self::SettingUp { others, .. } => {
                 vec![("others", count(others))]
@@ -394,6 +400,7 @@ impl Reason {
             | Self::QueueMaxGpu { queue, .. } => Some(queue.to_string()),
             Self::NoRoom { reservation, .. } => reservation.as_ref().and_then(Reservation::node),
             Self::NoCapableNode { label, .. } => label.clone(),
+            Self::Deadlock(deadlock) => Some(deadlock.nested.to_string()),
             Self::InLine { run, .. } => run.as_ref().map(ToString::to_string),
             Self::Delayed { .. }
             | Self::NoNodeLargeEnough { .. }
@@ -438,6 +445,7 @@ impl fmt::Display for Reason {
                 write!(f, "run {run} is suspended; it continues after `ringrift resume {run}`")
             }
             Self::Capped(queue, cap) => write!(f, "queue {queue} caps its priority at {cap}"),
+            Self::Deadlock(deadlock) => deadlock.fmt(f),
             Self::Unhealthy(absence) => unhealthy(f, *absence),
             Self::SettingUp { node, work_id, others } => setting_up(f, node, *work_id, *others),
             Self::AbsentHolders(left) => absent_holders(f, *left),

@@ -18,6 +18,8 @@ pub const AGENTS_VARIABLES: &str = "RINGRIFT_";
 pub const CLIENTS_VARIABLES: &str = "_OF_RINGRIFT";
 /// Jobs of one queue with the same value in this variable share their persistent programs.
 pub const REUSE_VARIABLE: &str = "REUSE_OF_RINGRIFT";
+/// A Job that a task has submitted has the id of that work item in this variable.
+pub const CALLER_VARIABLE: &str = "CALLER_OF_RINGRIFT";
 /// A variable with the value `ringrift-secret:wandb` gets the text of the secret `wandb` on its node.
 pub const SECRET: &str = "ringrift-secret:";
 

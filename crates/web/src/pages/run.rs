@@ -72,8 +72,10 @@ pub(super) fn directory(run: &RunStatus) -> Vec<Part> {
 
 /// The reason for which it waits, if that does not end by itself.
 pub(super) fn stuck(run: &RunStatus) -> Option<&Pending> {
-    use PendingReason::{NoCapableNode, NoFolder, NoNodeLargeEnough};
-    run.standstill().filter(|it| matches!(it.reason, NoNodeLargeEnough | NoCapableNode | NoFolder))
+    use PendingReason::{Deadlock, NoCapableNode, NoFolder, NoNodeLargeEnough};
+    run.standstill().filter(|wait| {
+        matches!(wait.reason, NoNodeLargeEnough | NoCapableNode | NoFolder | Deadlock)
+    })
 }
 
 /// How far a test has come from its lower bound, 0, to its upper bound, 1.

@@ -80,5 +80,7 @@ words! {
         NoClaimer = "no_claimer",
         /// A voter or a tenth of the nodes is gone, and its priority is below 50.
         ClusterUnhealthy = "cluster_unhealthy",
+        /// The tasks that hold its room wait for nested runs, which need that room too. `about` is such a run.
+        Deadlock = "deadlock",
     }
 }

@@ -198,6 +198,8 @@ pub(in crate::machine) struct Index {
     /// All runs by their submission.
     pub(in crate::machine) submitted: BTreeSet<(Moment, RunId)>,
     pub(in crate::machine) active: BTreeSet<RunId>,
+    /// The active runs that tasks have submitted, by those tasks.
+    pub(in crate::machine) nested: BTreeMap<WorkId, BTreeSet<RunId>>,
     /// Ended runs that may be forgotten, by their end: no owner has yet to learn of it.
     pub(in crate::machine) ended: BTreeSet<(Moment, RunId)>,
     /// The ended tasks that Jobs keep.

@@ -99,6 +99,7 @@ pub fn pending_reason(reason: &Reason) -> work::PendingReason {
             work::PendingReason::Delayed
         }
         Reason::Unhealthy(_) => work::PendingReason::ClusterUnhealthy,
+        Reason::Deadlock(_) => work::PendingReason::Deadlock,
         Reason::NoClaimer { .. } => work::PendingReason::NoClaimer,
     }
 }

@@ -360,7 +360,12 @@ impl Index {
     pub(in crate::machine) fn insert_run(&mut self, run: &Run, owned: bool) {
         self.submitted.insert((run.submitted, run.id.clone()));
         match run.ended {
-            None => self.active.insert(run.id.clone()),
+            None => {
+                if let Some(caller) = run.caller() {
+                    self.nested.entry(caller).or_default().insert(run.id.clone());
+                }
+                self.active.insert(run.id.clone())
+            }
             Some(_) if owned => false,
             Some(at) => {
                 if run.ledger.tasks.bytes > 0 || run.spec.pool().is_some() {
@@ -375,7 +380,17 @@ impl Index {
     pub(in crate::machine) fn remove_run(&mut self, run: &Run) {
         self.submitted.remove(&(run.submitted, run.id.clone()));
         match run.ended {
-            None => self.active.remove(&run.id),
+            None => {
+                if let Some(caller) = run.caller()
+                    && let Some(nested) = self.nested.get_mut(&caller)
+                {
+                    nested.remove(&run.id);
+                    if nested.is_empty() {
+                        self.nested.remove(&caller);
+                    }
+                }
+                self.active.remove(&run.id)
+            }
             Some(at) => {
                 self.results.remove_ended(run, at);
                 self.ended.remove(&(at, run.id.clone()))
