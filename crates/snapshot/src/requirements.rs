@@ -1,6 +1,10 @@
 //! Tells by its files whether a project describes a Python environment.
 
+mod choice;
+
 use std::path::Path;
+
+pub use choice::{Choice, chosen_by, options_of_uv_run};
 
 const FOLLOWED: [&str; 3] = ["uv.lock", "poetry.lock", "requirements.txt"];
 const OF_CONDA: [&str; 2] = ["environment.yml", "environment.yaml"];

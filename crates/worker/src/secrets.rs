@@ -54,6 +54,11 @@ impl TaskSecrets {
         }
     }
 
+    /// The name of the secret that has this text.
+    pub(super) fn name_of(&self, text: &str) -> Option<&str> {
+        self.0.iter().find(|(_, secret)| *secret == text).map(|(name, _)| name.as_str())
+    }
+
     /// The texts to hide: each line of each secret, since a program may print a part of a long one.
     pub(super) fn lines(&self) -> impl Iterator<Item = &str> {
         self.0.values().flat_map(|text| text.lines()).filter(|line| line.len() >= HIDDEN.len())

@@ -8,6 +8,7 @@
 
 mod cache;
 mod copy;
+mod logins;
 mod python;
 mod setup;
 
@@ -21,9 +22,9 @@ use std::time::{Duration, SystemTime};
 
 use cache::{Pinned, WorkspaceCache};
 use python::{Installer, PythonEnvironment};
-use ringrift_snapshot::{StoredSnapshot, requirements};
+use ringrift_snapshot::StoredSnapshot;
+use ringrift_snapshot::requirements::{self, Choice};
 use ringrift_spec::data::BlobId;
-use ringrift_spec::program::workspace::SETUP_FROM_FILES;
 use ringrift_system::clock::Clock;
 use ringrift_wire::work::WorkItem;
 pub(crate) use setup::{Requester, Unready};
@@ -131,8 +132,10 @@ impl Workspaces {
             let inputs = [&[&digest, setup.unwrap_or_default()], more].concat();
             self.build_visibly(self.entry("snapshot", &inputs, task), upload, setup, data, task)
         };
-        let is_command = setup.is_some_and(|setup| setup != SETUP_FROM_FILES);
-        let settings = format!("{times} {} {:?}", python::settings(task), source.describe);
+        let choice = Choice::of(setup, &task.attempt.argv);
+        let is_command = choice.is_none();
+        let settings =
+            format!("{times} {} {:?} {choice:?}", python::settings(task), source.describe);
         let settings = if is_command { Vec::new() } else { vec![settings.as_str()] };
         // Only a first build shows what else the directory depends on.
         let first = build(&settings).await?;
@@ -171,8 +174,9 @@ impl Workspaces {
         task: &Requester<'_>,
     ) -> Result<Checkout, Unready> {
         let directory = snapshot.files();
-        let follows_all = setup == Some(SETUP_FROM_FILES);
-        let installer = Installer { files: &self.python_files, snapshot, follows_all, task };
+        let choice = Choice::of(setup, &task.attempt.argv).unwrap_or_default();
+        let follows_all = choice.follows_all;
+        let installer = Installer { files: &self.python_files, snapshot, choice, task };
         let steps = async {
             unpack.await?;
             if !follows_all && let Some(command) = setup {

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use ringrift_snapshot::requirements;
 use ringrift_spec::program::workspace::Workspace;
 
 use super::{ItemEnd, Prepared, TaskContext, give_up};
@@ -17,7 +18,9 @@ pub(super) async fn enter(
     holding: &Holding,
     context: TaskContext<'_>,
 ) -> Result<Prepared, ItemEnd> {
-    let key = prepared.item.workspace_key.clone().unwrap_or_default();
+    let mut key = prepared.item.workspace_key.clone().unwrap_or_default();
+    // The tasks of one run may choose different extras.
+    key.extend(requirements::chosen_by(&prepared.attempt.argv));
     let provided = match context.runners.workspaces.recent(&key) {
         Some(shared) => Ok(Some(shared)),
         None => Box::pin(provide(&mut prepared, &key, holding, context)).await,

@@ -6,12 +6,16 @@ use std::io::{self, Read as _};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
+use ringrift_snapshot::requirements::Choice;
+
 use super::cache::CacheEntry;
+use super::logins::lasting_part;
 use super::setup::{Requester, Unready, mirrored};
 
-const FILES: [(&str, &str); 6] = [
+const FILES: [(&str, &str); 7] = [
     ("installer/main.sh", include_str!("installer/main.sh")),
     ("installer/__main__.py", include_str!("installer/__main__.py")),
+    ("installer/choice.py", include_str!("installer/choice.py")),
     ("installer/project.py", include_str!("installer/project.py")),
     ("installer/tools.py", include_str!("installer/tools.py")),
     ("modules/ringrift/__init__.py", include_str!("fallback.py")),
@@ -41,19 +45,33 @@ pub(super) fn provide_files(root: &Path) -> io::Result<()> {
 
 /// The settings of a task's installers as one text.
 pub(super) fn settings(task: &Requester<'_>) -> String {
-    let all = task
-        .attempt
-        .env
-        .iter()
-        .filter(|(name, _)| INSTALLER_VARIABLES.iter().any(|it| name.starts_with(it)));
-    format!("{:?}", Vec::from_iter(all))
+    let names = task.attempt.env.keys().map(String::as_str);
+    let is_of_installer =
+        |name: &&str| INSTALLER_VARIABLES.iter().any(|start| name.starts_with(start));
+    values_of(names.filter(is_of_installer), task)
+}
+
+/// The task's values of the variables that the requirements refer to, as in `--index-url ${INDEX}`.
+fn referred_variables(local_packages: &Path, task: &Requester<'_>) -> Option<String> {
+    let owner = task.owner().map(|(uid, _gid)| uid);
+    let (file, _) = ringrift_snapshot::open_owned(&local_packages.join("variables"), owner).ok()?;
+    let names = io::read_to_string(file.take(VARIABLE_NAMES_BYTES_MAX)).ok()?;
+    if names.is_empty() { None } else { Some(values_of(names.split(' '), task)) }
+}
+
+fn values_of<'a>(names: impl Iterator<Item = &'a str>, task: &Requester<'_>) -> String {
+    let values = names.map(|name| {
+        let value = task.attempt.env.get(name);
+        (name, value.map(|value| lasting_part(name, value, task.secrets)))
+    });
+    format!("{:?}", Vec::from_iter(values))
 }
 
 /// Runs the steps of `installer/main.sh` in a snapshot.
 pub(super) struct Installer<'a> {
     pub(super) files: &'a Path,
     pub(super) snapshot: &'a CacheEntry,
-    pub(super) follows_all: bool,
+    pub(super) choice: Choice,
     pub(super) task: &'a Requester<'a>,
 }
 
@@ -62,13 +80,14 @@ impl Installer<'_> {
         self.snapshot.join("local")
     }
 
-    /// Returns a digest of all files that the environment depends on.
+    /// Returns a digest of all files and variables that the environment depends on.
     pub(super) async fn plan(&self) -> Result<String, Unready> {
         self.run_for_snapshot("plan", None).await?;
         let owner = self.task.owner().map(|(uid, _gid)| uid);
         let (key, _) = ringrift_snapshot::open_owned(&self.local_packages().join("key"), owner)?;
+        let variables = referred_variables(&self.local_packages(), self.task);
         Ok(blake3::Hasher::new()
-            .update(&[self.follows_all.into()])
+            .update(variables.unwrap_or_default().as_bytes())
             .update_reader(key)?
             .finalize()
             .to_string())
@@ -95,7 +114,8 @@ impl Installer<'_> {
         let arguments = Vec::from_iter(paths.filter_map(Path::to_str));
         let source = self.task.source.cloned().unwrap_or_default();
         let variables = [
-            ("RINGRIFT_FOLLOW_ALL", self.follows_all.then(|| "1".to_owned())),
+            ("RINGRIFT_FOLLOW_ALL", self.choice.follows_all.then(|| "1".to_owned())),
+            ("RINGRIFT_CHOICE", Some(self.choice.options.join(" "))),
             ("RINGRIFT_GIT_COMMIT", source.commit),
             ("RINGRIFT_GIT_DESCRIBE", source.describe),
         ];
@@ -112,25 +132,20 @@ pub(super) struct PythonEnvironment {
     root: PathBuf,
     local_packages: Option<PathBuf>,
     is_conda: bool,
+    /// The directory of the uv that the installer has fetched, for `uv run` on a node without one.
+    fetched_uv: Option<String>,
 }
 
 impl PythonEnvironment {
     pub(super) fn new(root: PathBuf, local_packages: Option<PathBuf>) -> Self {
-        Self { is_conda: root.join("conda-meta").exists(), root, local_packages }
+        let is_conda = root.join("conda-meta").exists();
+        let fetched_uv = Some(format!("{}-uv/bin", root.display()))
+            .filter(|bin| Path::new(bin).join("uv").is_file());
+        Self { root, local_packages, is_conda, fetched_uv }
     }
 
-    /// The task's values of the variables that the requirements refer to, as in `--index-url ${INDEX}`.
     pub(super) fn variables(&self, task: &Requester<'_>) -> Option<String> {
-        let path = self.local_packages.as_ref()?.join("variables");
-        let owner = task.owner().map(|it| it.0);
-        let (file, _) = ringrift_snapshot::open_owned(&path, owner).ok()?;
-        let names = io::read_to_string(file.take(VARIABLE_NAMES_BYTES_MAX))
-            .ok()
-            .filter(|it| !it.is_empty())?;
-        Some(format!(
-            "{:?}",
-            Vec::from_iter(names.split(' ').map(|name| task.attempt.env.get(name)))
-        ))
+        referred_variables(self.local_packages.as_ref()?, task)
     }
 
     /// Sets the variables of a task that runs in `project`. Its modules are found there, even if they are not installed.
@@ -139,8 +154,9 @@ impl PythonEnvironment {
         let local = self.local_packages.as_ref().map(|it| it.display().to_string());
         let scripts = local.as_ref().map(|it| format!("{it}/bin:")).unwrap_or_default();
         let path = env.get("PATH").map_or("/bin:/usr/bin", String::as_str);
+        let uv = self.fetched_uv.as_ref().map(|bin| format!(":{bin}")).unwrap_or_default();
         let variables = [
-            ("PATH", Some(format!("{scripts}{root}/bin:{path}"))),
+            ("PATH", Some(format!("{scripts}{root}/bin:{path}{uv}"))),
             ("VIRTUAL_ENV", Some(root.to_string())),
             ("CONDA_PREFIX", self.is_conda.then(|| root.to_string())),
             ("RINGRIFT_LOCAL_PACKAGES", local),

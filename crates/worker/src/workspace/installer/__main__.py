@@ -23,9 +23,10 @@ from pathlib import Path
 from typing import Any, NamedTuple
 from urllib.parse import unquote
 
+import choice
 import project
 from project import LIST, ROOT, Line, Locked, SetupError, name_of, setting, text
-from tools import Environment, ask, bare, run, site_packages
+from tools import Environment, ask, bare, run, site_packages, uv_only_settings
 
 STALE = "{0}.lock does not match pyproject.toml{1}; run `{0} lock`, and submit again"
 ADD_LOCAL = "import os, site; at = os.getenv('RINGRIFT_LOCAL_PACKAGES'); at and site.addsitedir(at + '/{}')\n"
@@ -155,7 +156,7 @@ def check_uv_sources(lock: list[Locked]) -> None:
 
 def install_uv_lock(env: Environment) -> None:
     lock = project.read_lock("uv.lock")
-    uv = env.find_uv(Path(tempfile.mkdtemp()) / "uv")
+    uv = env.find_uv()
     # This also fails for a good lock on a node with a mirror, so a failure only calls for a closer look.
     is_fresh = uv and ask(uv, "lock", "--locked", "--offline", quiet=True) is not None
     if not is_fresh:
@@ -165,12 +166,16 @@ def install_uv_lock(env: Environment) -> None:
         install_pinned(env, "uv", project.uv_requirements(), paths)
         return
     failure = SetupError("uv cannot follow uv.lock for the reason above; if pyproject.toml has changed, run `uv lock`")
+    # Only the top directory is on the path of tasks, so a chosen member must be installed.
+    has_member = choice.CHOSEN.package or choice.CHOSEN.all_packages
     if env.uv and not env.indexes.no_index and not project.conda_file():
-        if not run(uv, "sync", "--frozen", "--no-install-project", env=env.indexes.variables(uv=True)):
+        chosen = [*choice.WORDS, *([] if has_member else ["--no-install-project"])]
+        if not run(uv, "sync", "--frozen", *chosen, env=env.indexes.variables(uv=True)):
             raise failure
     else:
         # `uv sync` fetches the lock's own addresses, which a node with a mirror for pip may not reach.
-        export = ask(uv, "export", "--frozen", "--no-emit-project", "--color=never")
+        chosen = [*choice.WORDS, *([] if has_member else ["--no-emit-project"])]
+        export = ask(uv, "export", "--frozen", *chosen, "--color=never")
         if export is None:
             raise failure
         install_export(env, export, lock)
@@ -197,12 +202,38 @@ def install_uv_lock(env: Environment) -> None:
         print("note: uv.lock meets the requirements and was followed, but `uv lock --check` fails on this node")
 
 
+def install_by_new_lock(env: Environment) -> None:
+    """Extras and groups of a project without a lock, which `uv run` would also write first."""
+    uv = env.find_uv()
+    if not uv:
+        raise SetupError(f"without a lock, only uv can follow {' '.join(choice.WORDS)}; install it on this node")
+    if not run(uv, "lock", env=env.indexes.variables(uv=True)):
+        raise SetupError("uv cannot lock the project for the reason above; run `uv lock`, and upload uv.lock")
+    install_uv_lock(env)
+    (ROOT / "uv.lock").unlink()
+    install_list(env, [])
+
+
+def install_pylock(env: Environment, lock: Path) -> None:
+    refuse_choices_for(lock.name, "--extra", "--all-extras", "--group")
+    env.uv = env.find_uv()
+    if not env.uv:
+        raise SetupError(f"{lock.name} needs uv, which this node cannot get; install it there")
+    env.install("-r", lock.name, *choice.WORDS, remedy=f"write {lock.name} again with the tool that made it")
+
+
+def refuse_choices_for(file: str, *supported: str) -> None:
+    if others := choice.others_than(*supported):
+        raise SetupError(f"{file} cannot be installed with {', '.join(others)}; use a --setup command of your own")
+
+
 def dynamic_requirements() -> list[str]:
     files = project.many(setting("tool.setuptools.dynamic.dependencies.file"))
     return [it.value for file in files for it in project.read_list(ROOT / file) if not it.option]
 
 
 def install_poetry_lock(env: Environment) -> None:
+    refuse_choices_for("poetry.lock", "--extra", "--all-extras", "--group", "--all-groups")
     before, export = installed(env.path), env.export_poetry()
     lock = project.read_lock("poetry.lock")
     if export is not None:
@@ -217,6 +248,7 @@ def install_poetry_lock(env: Environment) -> None:
                 f"poetry.lock is for Python {versions}; install that on this node, and name it in .python-version"
             )
     elif (ROOT / "poetry.lock").is_file():
+        refuse_choices_for("Without Poetry, poetry.lock", "--group", "--all-groups")
         install_pinned(env, "poetry", env.poetry_requirements(project.poetry_groups()), [])
     else:
         raise SetupError(
@@ -234,26 +266,32 @@ def install_poetry_lock(env: Environment) -> None:
             env.install("--no-deps", ".")
 
 
-def install_list(env: Environment, others: list[str], remedy: str = "") -> None:
+def install_list(env: Environment, others: list[str], remedy: str = "", options: Iterable[str] = ()) -> None:
     lines = [Line(o, shlex.quote(v) if o and v.startswith("/") else v) for o, v in project.read_list()]
     hashed = [it for it in lines if "--hash" in it.value]
     if hashed and not env.uv:
         # One hash makes pip demand them for everything. The second call keeps the pins, so it replaces nothing.
-        options = [it for it in lines if it.option not in ("", "--editable")]
+        listed = [it for it in lines if it.option not in ("", "--editable")]
         is_strict = Line("--require-hashes", "") in lines
-        env.install(*(["-r", LIST.name] if is_strict else ["--no-deps", "-r", env.listed(options + hashed)]))
+        env.install(*(["-r", LIST.name] if is_strict else ["--no-deps", "-r", env.listed(listed + hashed)]))
         plain = [re.sub(r"\s--hash[=\s]+\S+", "", str(it)) for it in lines if it.option != "--require-hashes"]
         if others or not project.is_true(os.environ.get("PIP_REQUIRE_HASHES")):
-            env.install("-r", env.listed(plain), *others, remedy=remedy)
+            env.install("-r", env.listed(plain), *others, *options, remedy=remedy)
     elif lines or others:
-        env.install(*(["-r", LIST.name] if lines else []), *others, remedy=remedy)
+        # uv expands variables in URLs, and pip also in versions.
+        is_expanded = env.uv and re.search(r"(?m)^\w[^/#\n]*\$\{", text(LIST))
+        file = env.listed(lines) if is_expanded else LIST.name
+        env.install(*(["-r", file] if lines else []), *others, *options, remedy=remedy)
 
 
 def install_unlocked(env: Environment) -> None:
     env.indexes.add_poetry_sources()
     sources = [it for package in project.Inputs().packages for _, it in project.uv_sources(package)]
-    if env.indexes.needs_uv() or any("path" not in it for it in sources):
-        env.uv = env.find_uv(Path(f"{env.path}-uv"))
+    uv_only = uv_only_settings()
+    if uv_only or env.indexes.needs_uv() or any("path" not in it for it in sources):
+        env.uv = env.find_uv()
+    if uv_only and not env.uv:
+        raise SetupError(f"pip cannot follow uv's {', '.join(uv_only)}; install uv on this node")
     if not env.uv and env.indexes.needs_uv():
         raise SetupError(
             "pip cannot prefer an index that is added for uv; install uv on this node, or make that index the default"
@@ -279,7 +317,7 @@ def install_unlocked(env: Environment) -> None:
     else:
         # Otherwise only the build backend knows the dependencies.
         own = [] if is_listed else (dynamic_requirements() if has_list else []) or ["."]
-    install_list(env, own if env.uv else [*own, *source_paths(is_locked=False)])
+    install_list(env, own if env.uv else [*own, *source_paths(is_locked=False)], options=env.options_of_other_tool())
 
 
 def call_hook(package: Package, hook: str, output: Path) -> Any:
@@ -364,9 +402,15 @@ def install(path: Path) -> None:
             raise SetupError("the conda environment has no Python for the other requirements; add python and pip to it")
         if (ROOT / "uv.lock").is_file():
             install_uv_lock(env)
+        elif lock := project.pylock():
+            install_pylock(env, lock)
         elif (ROOT / "poetry.lock").is_file() or (setting("tool.poetry.source") and not LIST.is_file()):
             install_poetry_lock(env)
+        elif choice.WORDS and setting("project"):
+            install_by_new_lock(env)
         else:
+            if choice.WORDS:
+                print(f"note: {' '.join(choice.WORDS)} has no effect without [project] in pyproject.toml")
             install_unlocked(env)
         if site:
             (site / "ringrift-local.pth").write_text(ADD_LOCAL.format(site.relative_to(path.resolve())))
@@ -454,7 +498,7 @@ def main(step: str, local: str, environment: str = "") -> None:
         if step == "plan":
             inputs = project.Inputs()
             Path(local, "key").write_text(inputs.key())
-            Path(local, "variables").write_text(" ".join(it[1:] for it in inputs.parts if it.startswith("$")))
+            Path(local, "variables").write_text(" ".join(sorted(inputs.variables)))
         elif step == "install":
             install(Path(environment))
         else:

@@ -22,6 +22,8 @@ from pathlib import Path
 from typing import Any, NamedTuple
 from urllib.parse import unquote
 
+from choice import CHOSEN, WORDS
+
 ROOT = Path.cwd()
 LIST = ROOT / "requirements.txt"
 FOLLOW_ALL = os.environ.get("RINGRIFT_FOLLOW_ALL") == "1"
@@ -136,6 +138,16 @@ def conda_file() -> Path | None:
     )
 
 
+def pylock() -> Path | None:
+    """Beside the lock of a tool, it is only an export."""
+    has_other = (ROOT / "uv.lock").is_file() or (ROOT / "poetry.lock").is_file()
+    return ROOT / "pylock.toml" if FOLLOW_ALL and not has_other and (ROOT / "pylock.toml").is_file() else None
+
+
+def uv_settings() -> Any:
+    return toml(ROOT / "uv.toml") or setting("tool.uv")
+
+
 def wanted_python() -> str:
     words = re.sub("#.*", "", text(ROOT / ".python-version")).split()
     return os.environ.get("UV_PYTHON") or next(iter(words), "")
@@ -200,21 +212,31 @@ def uv_sources(package: Path = ROOT) -> list[tuple[str, Any]]:
 
 
 def uv_requirements() -> list[str]:
-    """The dependencies and the default groups, for a check of uv.lock and for nodes that cannot get uv."""
-    groups = {name_of(name): items for name, items in setting("dependency-groups").items()}
-    groups["dev"] = [*groups.get("dev", []), *setting("tool.uv.dev-dependencies")]
-    extras = {name_of(name): items for name, items in setting("project.optional-dependencies").items()}
-    defaults = setting("tool.uv").get("default-groups", ["dev"])
-    off = {name for name, value in os.environ.items() if is_true(value)}
-    skipped = os.environ.get("UV_NO_GROUP", "").split() + (["dev"] if "UV_NO_DEV" in off else [])
-    chosen = [] if "UV_NO_DEFAULT_GROUPS" in off else list(groups) if defaults == "all" else defaults
-    pending = [*setting("project.dependencies"), *({"include-group": it} for it in chosen if it not in skipped)]
+    """Those of the chosen packages, for a check of uv.lock and for nodes that cannot get uv."""
+    if CHOSEN.all_packages:
+        packages = sorted({ROOT, *members().values()})
+    else:
+        packages = [members().get(name_of(name), ROOT) for name in CHOSEN.package] or [ROOT]
+    return [requirement for package in packages for requirement in requirements_of(package)]
+
+
+def requirements_of(package: Path) -> list[str]:
+    """Its dependencies, with the chosen extras and groups."""
+    groups = {name_of(name): items for name, items in setting("dependency-groups", package).items()}
+    groups["dev"] = [*groups.get("dev", []), *setting("tool.uv.dev-dependencies", package)]
+    extras = {name_of(name): items for name, items in setting("project.optional-dependencies", package).items()}
+    pending: list[Any] = [{"include-group": group} for group in chosen_groups(package, list(groups))]
+    if not CHOSEN.only_group and not CHOSEN.only_dev:
+        pending += setting("project.dependencies", package)
+    for extra in list(extras) if CHOSEN.all_extras else map(name_of, CHOSEN.extra):
+        if extra not in map(name_of, CHOSEN.no_extra):
+            pending += extras.get(extra, [])
     found = []
     while pending:
         item = pending.pop()
         if isinstance(item, dict):
             pending += groups.pop(name_of(item["include-group"]), [])
-        elif name_of(item) == name_of(setting("project.name") or ""):
+        elif name_of(item) == name_of(setting("project.name", package) or ""):
             for extra in "".join(re.findall(r"\[(.*?)\]", item)).split(","):
                 pending += extras.pop(name_of(extra), [])
         else:
@@ -222,15 +244,33 @@ def uv_requirements() -> list[str]:
     return found
 
 
+def chosen_groups(package: Path, groups: list[str]) -> list[str]:
+    switched_on = {name for name, value in os.environ.items() if is_true(value)}
+    defaults = setting("tool.uv", package).get("default-groups", ["dev"])
+    if CHOSEN.only_group or CHOSEN.only_dev:
+        chosen = CHOSEN.only_group or ["dev"]
+    elif CHOSEN.no_default_groups or "UV_NO_DEFAULT_GROUPS" in switched_on:
+        chosen = CHOSEN.group
+    elif CHOSEN.all_groups or defaults == "all":
+        chosen = groups
+    else:
+        chosen = [*defaults, *CHOSEN.group]
+    skipped = [*os.environ.get("UV_NO_GROUP", "").split(), *CHOSEN.no_group]
+    if CHOSEN.no_dev or "UV_NO_DEV" in switched_on:
+        skipped.append("dev")
+    return [group for group in chosen if name_of(group) not in map(name_of, skipped)]
+
+
 def is_true(value: object) -> bool:
     return str(value).lower() in ("1", "true", "yes", "on")
 
 
 def poetry_groups() -> list[str]:
-    """Those that `poetry install` takes."""
+    """Those that `poetry install` takes, and the chosen ones."""
     groups = {**{it: {} for it in setting("dependency-groups")}, **setting("tool.poetry.group")}
     legacy = ["dev"] if setting("tool.poetry.dev-dependencies") else []
-    return ["main", *legacy, *(name for name, it in groups.items() if not it.get("optional"))]
+    usual = [name for name, group in groups.items() if CHOSEN.all_groups or not group.get("optional")]
+    return ["main", *legacy, *usual, *CHOSEN.group]
 
 
 class Locked(NamedTuple):
@@ -259,15 +299,16 @@ class Inputs:
     """What the environment depends on. One file too many costs a needless installation at worst."""
 
     def __init__(self) -> None:
-        self.parts: dict[str, Any] = {"python": wanted_python(), "all": FOLLOW_ALL}
+        self.parts: dict[str, Any] = {"python": wanted_python(), "all": FOLLOW_ALL, "choice": WORDS}
+        self.variables: set[str] = set()
         self.packages: set[Path] = set()
         self.lists: set[Path] = set()
         self.add_package(ROOT)
-        if not (ROOT / "uv.lock").is_file():
+        if not (ROOT / "uv.lock").is_file() and not pylock():
             self.add_list(LIST)
         for member in members().values():
             self.add_package(member)
-        for name in "uv.toml", "poetry.toml", "uv.lock", "poetry.lock":
+        for name in "uv.toml", "poetry.toml", "uv.lock", "poetry.lock", *(["pylock.toml"] if pylock() else []):
             self.add_file(ROOT / name)
             # A large lock takes seconds to parse.
             for value in set(re.findall(rf'\b(?:{"|".join(PATH_KEYS)}) = "(?!https?:)(.*?)"', text(ROOT / name))):
@@ -308,8 +349,9 @@ class Inputs:
             elif option or re.search(r"^\.|/|@|\.(whl|zip|t?gz|bz2)", value):
                 self.add_location(value, is_index=option == "--find-links")
                 self.add_location(value, directory)
-        # A variable may hold a version or an index.
-        self.parts.update({f"${it}": os.environ.get(it) for it in re.findall(r"\$\{(\w+)\}", content) if it != "PWD"})
+        # A variable may hold a version or an index. One in the login of a URL changes no package.
+        without_logins = re.sub(r"//[^/\s]*@", "//", content)
+        self.variables |= set(re.findall(r"\$\{(\w+)\}", without_logins)) - {"PWD"}
 
     def add_location(self, value: str, base: Path = ROOT, *, is_index: bool = False) -> None:
         path = local_path(value, base)

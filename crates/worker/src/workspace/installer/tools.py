@@ -15,11 +15,24 @@ from pathlib import Path
 from typing import Any, NamedTuple
 from urllib.parse import quote, urlsplit
 
+import choice
 import project
 from project import ROOT, SetupError, is_true, many, setting
 
 PIP_OPTIONS = ("index-url", "extra-index-url", "find-links", "no-index", "trusted-host", "cert")
 UV_INDEXES = ("UV_DEFAULT_INDEX", "UV_INDEX_URL", "UV_INDEX", "UV_EXTRA_INDEX_URL", "UV_FIND_LINKS")
+UV_ONLY = (
+    "override-dependencies",
+    "exclude-dependencies",
+    "exclude-newer",
+    "exclude-newer-package",
+    "dependency-metadata",
+    "index-strategy",
+    "prerelease",
+    "resolution",
+    "torch-backend",
+)
+"""These settings of uv decide versions, and pip has nothing like them."""
 POETRY_REQUIREMENTS = """
 import sys
 from poetry.core.factory import Factory
@@ -127,6 +140,14 @@ def node_files() -> tuple[dict[str, str], list[Any]]:
     return pip, [project.toml(Path(it)) for it in many(os.environ.get("UV_CONFIG_FILE")) or paths]
 
 
+def uv_only_settings() -> list[str]:
+    """Those that the project or the task has."""
+    table = project.uv_settings()
+    given = {*table, *table.get("pip", {}), *setting("tool.uv")}
+    variables = {name: f"UV_{name.replace('-dependencies', '').replace('-', '_').upper()}" for name in UV_ONLY}
+    return [name for name in UV_ONLY if name in given or os.environ.get(variables[name])]
+
+
 class Indexes:
     """Neither tool reads the other's settings, and would take a private name from the public index."""
 
@@ -135,7 +156,8 @@ class Indexes:
         variables = {
             it: value for it in PIP_OPTIONS if (value := os.environ.get(f"PIP_{it.upper().replace('-', '_')}"))
         }
-        table = project.toml(ROOT / "uv.toml") or setting("tool.uv")
+        table = project.uv_settings()
+        self.pip_file = pip_file
         self.listed, self.pip = list_source(), pip_source({**pip_file, **variables})
         self.uv = [uv_variables(), uv_source(table), *map(uv_source, uv_files)]
         self.all = [self.listed, *self.uv, self.pip]
@@ -159,6 +181,16 @@ class Indexes:
         """uv prefers an added index, while pip takes the highest version from any."""
         known = {bare(url) for it in (self.pip, self.listed) for url in (it.default, *it.extras)}
         return not self.no_index and any(bare(url) not in known for it in self.uv for url in it.extras)
+
+    def pip_option(self, name: str) -> str:
+        return os.environ.get(f"PIP_{name.upper()}") or self.pip_file.get(name, "")
+
+    def strategy(self, *, is_locked: bool) -> str:
+        """Indexes that were added for pip follow pip's rule: the best version wins, whichever index has it."""
+        is_for_uv = any(source.extras for source in self.uv) or "index-strategy" in uv_only_settings()
+        if is_for_uv or not (self.pip.extras or self.listed.extras):
+            return ""
+        return "unsafe-first-match" if is_locked else "unsafe-best-match"
 
     def add_poetry_sources(self) -> None:
         """For a project that has a requirements.txt in place of poetry.lock."""
@@ -213,9 +245,7 @@ class Indexes:
             new["UV_EXTRA_INDEX_URL"] = " ".join([*extras, *env.get("UV_EXTRA_INDEX_URL", "").split()])
             if alone or default != self.uv_default:
                 new["UV_DEFAULT_INDEX"] = default
-            if self.pip.extras and not self.listed.extras and not any(it.extras for it in self.uv):
-                # As with pip, a version that the added index lacks may come from the next.
-                env.setdefault("UV_INDEX_STRATEGY", "unsafe-first-match")
+            new["UV_INDEX_STRATEGY"] = self.strategy(is_locked=bool(index))
             if self.cert and (default != self.uv_default or not shutil.which("uv")):
                 env.setdefault("SSL_CERT_FILE", self.cert)
         return {**env, **{name: value for name, value in new.items() if value}}
@@ -298,6 +328,21 @@ class Environment:
             return [self.uv, "pip", command, "--python", python or self.python, *no_index]
         return [python or self.python, "-I", "-m", "pip", "--disable-pip-version-check", "--no-input", command]
 
+    def options_of_other_tool(self) -> list[str]:
+        """Constraints and the consent to pre-releases, which each tool reads only in its own spelling."""
+        if self.uv:
+            is_listed = any(line.option == "--pre" for line in project.read_list())
+            options = ["--prerelease=allow"] if is_listed or is_true(self.indexes.pip_option("pre")) else []
+            # The option replaces uv's own variable.
+            files = [*self.indexes.pip_option("constraint").split(), *os.environ.get("UV_CONSTRAINT", "").split()]
+        else:
+            options = []
+            files = os.environ.get("UV_CONSTRAINT", "").split()
+            name = "constraint-dependencies"
+            if constraints := project.uv_settings().get(name) or setting(f"tool.uv.{name}"):
+                files.append(self.listed(constraints))
+        return [*options, *(f"--constraint={file}" for file in files)]
+
     def listed(self, lines: Iterable[object]) -> str:
         """A temporary list for `-r` or `-c`."""
         with tempfile.NamedTemporaryFile("w", suffix=".txt", delete=False) as file:
@@ -338,9 +383,11 @@ class Environment:
         )
         return python if is_done else None
 
-    def find_uv(self, path: Path) -> str | None:
+    def find_uv(self) -> str | None:
+        """A fetched one stays beside the environment, for tasks that begin with `uv run`."""
         if self.uv:
             return self.uv
+        path = Path(f"{self.path}-uv")
         print("Fetching uv, which this node lacks")
         return str(path / "bin/uv") if self.helper(path, ["--only-binary=uv", "uv>=0.8,<1"]) else None
 
@@ -366,7 +413,9 @@ class Environment:
         if not (ROOT / "poetry.lock").is_file() and not run(*poetry, "lock", env=env):
             raise SetupError("Poetry cannot resolve the dependencies; run `poetry lock`, and upload poetry.lock")
         groups = ",".join(project.poetry_groups())
-        if not run(*poetry, "export", "--without-urls", "--only", groups, "--output", scratch / "list", env=env):
+        extras = ["--all-extras"] if choice.CHOSEN.all_extras else [f"--extras={name}" for name in choice.CHOSEN.extra]
+        flags = ["--without-urls", "--only", groups, *extras, "--output", scratch / "list"]
+        if not run(*poetry, "export", *flags, env=env):
             raise SetupError(
                 "Poetry cannot follow poetry.lock for the reason above; run `poetry lock`, and submit again"
             )
