@@ -1,5 +1,8 @@
 //! Uploads a project with its origin, and warns of files that go, or stay, against the user's likely intent.
 
+mod environment;
+mod purpose;
+
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::Read as _;
@@ -8,10 +11,10 @@ use std::sync::Arc;
 
 use ringrift_client::{Client, ClientError};
 use ringrift_core::data::BlobId;
-use ringrift_core::queue::workspace::SETUP_FROM_FILES;
-use ringrift_snapshot::{Exclusion, Listing, Selection, Snapshot, git, requirements};
+use ringrift_snapshot::{Exclusion, Listing, Selection, Snapshot, git};
 use ringrift_wire::provenance::{GitState, SnapshotSource};
 
+pub(crate) use self::purpose::Purpose;
 use crate::output::{self, Failure};
 use crate::transfer::{self, unreadable};
 
@@ -100,31 +103,11 @@ impl Project {
         Ok(id)
     }
 
-    /// Prints its warnings. With a setup, the user sees to the environment.
-    pub(crate) fn warn(&self, has_setup: bool) {
+    /// Prints its warnings.
+    pub(crate) fn warn(&self, purpose: &Purpose) {
         self.warn_of_omissions();
         self.warn_of_contents();
-        if !has_setup {
-            let is_sent = |name: &str| self.listing.has(name);
-            name(
-                "the environment never follows",
-                requirements::unsupported(is_sent),
-                "install from such a file with --setup COMMAND",
-            );
-            let remedy = format!(
-                "`--setup {SETUP_FROM_FILES}` follows such files, and `--setup true` uses the node's Python"
-            );
-            name(
-                "the environment does not follow",
-                requirements::unfollowed(&self.root, is_sent),
-                &remedy,
-            );
-            name(
-                "the environment does not follow ignored files",
-                requirements::unsent(&self.root, is_sent),
-                RESTORE,
-            );
-        }
+        environment::warn(self, purpose);
     }
 
     pub(crate) fn warn_of_omissions(&self) {
@@ -204,13 +187,13 @@ pub(crate) fn is_inside(path: &Path) -> bool {
 pub(crate) async fn upload(
     client: &Client,
     directory: &Path,
-    has_setup: bool,
+    purpose: &Purpose,
 ) -> Result<BlobId, Failure> {
     if let Ok(digest) = directory.to_string_lossy().parse() {
         return Ok(digest);
     }
     let project = Project::open(directory)?;
-    project.warn(has_setup);
+    project.warn(purpose);
     project.send(client, project.source()).await
 }
 

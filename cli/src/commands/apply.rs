@@ -109,10 +109,14 @@ async fn resolve(client: &Client, file: &Path) -> Result<Vec<(String, Option<Val
     let mut documents = file::objects(file)?;
     for object in documents.iter_mut().filter_map(|(_, object)| object.as_mut()) {
         for pointer in UPLOADS {
-            let has_setup = object.pointer(&pointer.replace("upload", "setup")).is_some();
+            if object.pointer(pointer).is_none() {
+                continue;
+            }
+            let setup = object.pointer(&pointer.replace("upload", "setup")).and_then(Value::as_str);
+            let purpose = project::Purpose::of_object(object, setup);
             if let Some(Value::String(upload)) = object.pointer_mut(pointer) {
                 let directory = program::beside(file, upload);
-                *upload = project::upload(client, &directory, has_setup).await?.to_string();
+                *upload = project::upload(client, &directory, &purpose).await?.to_string();
             }
         }
         store_book(client, object, file).await?;

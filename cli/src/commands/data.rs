@@ -19,7 +19,7 @@ use ringrift_wire::rules::Variant;
 
 use crate::input::{file, openings};
 use crate::output::{self, Failure};
-use crate::project::{self, Project};
+use crate::project::{self, Project, Purpose};
 use crate::transfer;
 
 /// Requests for one copy. Each waits for ten seconds, so this is a day.
@@ -51,6 +51,9 @@ pub(crate) enum Data {
         /// For the Python client: the run has its own setup.
         #[arg(long, hide = true, env = "RINGRIFT_HAS_SETUP")]
         has_setup: bool,
+        /// For the Python client: the setup, the command and the variables of the run.
+        #[arg(long, hide = true, env = "RINGRIFT_UPLOAD_PURPOSE")]
+        purpose: Option<Purpose>,
     },
     /// Store an opening book, and print its address for `--openings` and `play.book`.
     Book {
@@ -115,8 +118,9 @@ pub(crate) async fn run(client: &Client, command: Data, json: bool) -> Result<Ex
         Data::Ls { all } => return list(client, all, json).await,
         Data::Quota { queue, mib } => return quota(client, &queue, mib, json).await,
         Data::Put { file, dry_run: true, .. } => return dry_run(&file, json),
-        Data::Put { file, snapshot: true, has_setup, .. } => {
-            let digest = project::upload(client, &file, has_setup).await?;
+        Data::Put { file, snapshot: true, has_setup, purpose, .. } => {
+            let purpose = purpose.or(has_setup.then(Purpose::with_own_setup)).unwrap_or_default();
+            let digest = project::upload(client, &file, &purpose).await?;
             (client.get(&format!("/data/{digest}")).await?, digest.to_string())
         }
         Data::Put { file, name, expect, snapshot: false, .. } => {
@@ -219,7 +223,7 @@ fn dry_run(directory: &Path, json: bool) -> Result<ExitCode, Failure> {
             HumanBytes(files.values().sum())
         ));
     }
-    project.warn(false);
+    project.warn(&Purpose::default());
     project.snapshot().map(|_fits| ExitCode::SUCCESS)
 }
 

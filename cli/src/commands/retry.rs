@@ -82,7 +82,9 @@ async fn new_code(
             "{id} was not uploaded from the current directory; write --upload DIR"
         ))
     })?;
-    Ok(project::upload(client, &directory, status.setup.is_some()).await?.to_string())
+    let words = status.command.iter().flat_map(|command| command.split(' ')).map(str::to_owned);
+    let purpose = project::Purpose { words: words.collect(), setup: status.setup };
+    Ok(project::upload(client, &directory, &purpose).await?.to_string())
 }
 
 async fn tasks(

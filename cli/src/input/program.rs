@@ -30,7 +30,8 @@ pub(crate) struct ProgramFlags {
     #[arg(long, value_name = "DIR", conflicts_with_all = ["cwd", "scratch"])]
     pub(crate) upload: Option<PathBuf>,
     /// Shell command that prepares the uploaded directory once on each node, such as `make -j`.
-    /// `ringrift-env` also follows `environment.yml`, `setup.py` and `.python-version`
+    /// `ringrift-env` also follows `pylock.toml`, `environment.yml`, `setup.py` and
+    /// `.python-version`, and takes uv's options such as `--extra NAME`
     /// [default: build a virtual environment if the directory has Python requirements].
     #[arg(long, value_name = "COMMAND")]
     pub(super) setup: Option<String>,
@@ -71,23 +72,40 @@ pub(crate) struct ProgramFields<'a> {
     setup: &'a mut Option<String>,
     output: &'a mut Vec<String>,
     env_and_labels: Vec<[&'a mut BTreeMap<String, String>; 2]>,
+    /// The words of the commands that nodes start themselves.
+    words: Vec<String>,
 }
 
 impl<'a> ProgramFields<'a> {
     pub(crate) fn environments(self) -> impl Iterator<Item = &'a mut BTreeMap<String, String>> {
         self.env_and_labels.into_iter().map(|[env, _labels]| env)
     }
+
+    fn purpose(&self) -> project::Purpose {
+        let variables = self.env_and_labels.iter().flat_map(|[env, _labels]| env.keys());
+        let words = self.words.iter().chain(variables).cloned().collect();
+        project::Purpose { setup: self.setup.clone(), words }
+    }
 }
 
 impl<'a> From<&'a mut JobSpec> for ProgramFields<'a> {
-    fn from(JobSpec { cwd, upload, setup, output, env, labels, .. }: &'a mut JobSpec) -> Self {
-        Self { cwd, upload, setup, output, env_and_labels: vec![[env, labels]] }
+    fn from(
+        JobSpec { argv, cwd, upload, setup, output, env, labels, .. }: &'a mut JobSpec,
+    ) -> Self {
+        Self {
+            cwd,
+            upload,
+            setup,
+            output,
+            env_and_labels: vec![[env, labels]],
+            words: argv.clone(),
+        }
     }
 }
 
 impl<'a> From<&'a mut Play> for ProgramFields<'a> {
     fn from(Play { cwd, upload, setup, output, env, labels, .. }: &'a mut Play) -> Self {
-        Self { cwd, upload, setup, output, env_and_labels: vec![[env, labels]] }
+        Self { cwd, upload, setup, output, env_and_labels: vec![[env, labels]], words: Vec::new() }
     }
 }
 
@@ -99,8 +117,12 @@ impl<'a> From<&'a mut TrainingSpec> for ProgramFields<'a> {
         let programs = initial.program.iter_mut().chain([play, train]).chain(prepare);
         let mut env_and_labels =
             Vec::from_iter(gate.as_mut().map(|it| [&mut it.play.env, &mut it.play.labels]));
-        env_and_labels.extend(programs.map(|it| [&mut it.env, &mut it.labels]));
-        Self { cwd, upload, setup, output, env_and_labels }
+        let mut words = Vec::new();
+        for program in programs {
+            words.extend_from_slice(&program.argv);
+            env_and_labels.push([&mut program.env, &mut program.labels]);
+        }
+        Self { cwd, upload, setup, output, env_and_labels, words }
     }
 }
 
@@ -118,9 +140,8 @@ impl ProgramFlags {
         source: SpecSource<'_>,
     ) -> Result<(), Failure> {
         if let Some(directory) = self.put_into(&mut fields, source)? {
-            *fields.upload = Some(
-                project::upload(client, &directory, fields.setup.is_some()).await?.to_string(),
-            );
+            *fields.upload =
+                Some(project::upload(client, &directory, &fields.purpose()).await?.to_string());
         }
         Ok(())
     }

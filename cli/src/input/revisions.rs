@@ -10,7 +10,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ringrift_client::Client;
 use ringrift_core::data::BlobId;
-use ringrift_core::queue::workspace::SETUP_FROM_FILES;
 use ringrift_core::run::pins::IN_DIRECTORY;
 use ringrift_core::run::validate::pair::OWN_ENGINE;
 use ringrift_snapshot::{git, requirements};
@@ -52,7 +51,9 @@ impl<'a> Exports<'a> {
             }
         }
         match setup.as_deref() {
-            Some(SETUP_FROM_FILES) => return Err(NO_ENVIRONMENT.to_owned()),
+            Some(setup) if requirements::Choice::of(Some(setup), &[]).is_some() => {
+                return Err(NO_ENVIRONMENT.to_owned());
+            }
             None if requirements::are_followed(&project.root, |_| true) => {
                 output::note(NO_ENVIRONMENT)
             }

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import io
+import json
 import os
 import re
 import shutil
@@ -29,6 +30,9 @@ RENEWAL_SECONDS = 60
 RENEWED_AT_ONCE_MAX = 1_000
 CONFIRMED_SECONDS = 1.0
 """Calls that follow each other so quickly ask only once whether the cluster has their code."""
+WORDS_MAX = 256
+WORD_CHARACTERS_MAX = 64
+"""The words of a run must fit into a variable. Only options and names matter, which are short."""
 
 
 class Uploads:
@@ -72,14 +76,19 @@ def store_once(agents: Agents, known: dict[Hashable, str], key: Hashable, store:
     return known[key]
 
 
-def snapshot(agents: Agents, upload: AnyPath, setup: str | None = None) -> str:
-    """The digest for the option `upload`, which is a directory or a digest already."""
+def snapshot(agents: Agents, upload: AnyPath, setup: str | None = None, words: Iterable[str] = ()) -> str:
+    """The digest for the option `upload`, which is a directory or a digest already.
+
+    `words` are those of the run's commands and the names of its variables. They decide which warnings apply.
+    """
     if digest := DIGEST.fullmatch(os.fspath(upload)):
         return digest[1]
     if not os.path.isdir(upload):
         raise invalid("upload", f"must be a directory or a digest, but is {os.fspath(upload)!r}")
     # An older command would refuse a flag.
     variables = {"RINGRIFT_HAS_SETUP": "true"} if setup else {}
+    brief = [word for word in words if len(word) <= WORD_CHARACTERS_MAX][:WORDS_MAX]
+    variables["RINGRIFT_UPLOAD_PURPOSE"] = json.dumps({"setup": setup, "words": brief})
     return run_cli(agents, "data", "put", "--snapshot", os.path.abspath(upload), **variables)
 
 

@@ -202,8 +202,8 @@ class Client:
           `scratch`, each task gets an empty folder of its own.
         - `upload`: a directory, or the digest of one. Tasks run in a copy of it on any node.
         - `setup`: a shell command that each node runs once in that copy. Without it, a lock, `pyproject.toml`
-          or `requirements.txt` becomes a virtual environment. `"ringrift-env"` also follows `environment.yml`,
-          `setup.py` and `.python-version`.
+          or `requirements.txt` becomes a virtual environment. `"ringrift-env"` also follows `pylock.toml`,
+          `environment.yml`, `setup.py` and `.python-version`, and takes uv's options such as `--extra NAME`.
         - `output`: patterns of the files to keep from each task. `Run.outputs` fetches them.
         - `env`: variables of the command. `PATH` is that of the node, or without `upload` yours in a virtual
           environment.
@@ -227,7 +227,7 @@ class Client:
         rows = None if each is None else rows_of(each)
         if rows == []:
             raise invalid("each", "must have an entry for each task, but is empty")
-        workspace = self._workspace(cwd, scratch, upload, setup, output)
+        workspace = self._workspace(cwd, scratch, upload, setup, output, [*argv_of(command), *(env or ())])
         if upload is None:
             env = with_activated(env, os.environ)
         # A run with an id of the user's may be submitted again from elsewhere, and must then be the same.
@@ -440,7 +440,7 @@ class Client:
             beta_ppm=scaled(beta, MILLIONTHS),
             baselines={name: hypotheses(*bounds) for name, bounds in (against or {}).items()},
         )
-        workspace = self._workspace(cwd, scratch, upload, setup, output)
+        workspace = self._workspace(cwd, scratch, upload, setup, output, env or ())
         games = present(
             openings=openings, book=book, unpinned=unpinned, seed=seed, rules=rules, time_margin_ms=time_margin_ms
         )
@@ -487,7 +487,7 @@ class Client:
         With `gauntlet=True`, only the first one meets the others.
         The last status of the run has the `standings`, best first. The other options are those of `gauntlet`.
         """
-        workspace = self._workspace(cwd, scratch, upload, setup, output)
+        workspace = self._workspace(cwd, scratch, upload, setup, output, env or ())
         games = present(
             openings=openings, book=book, unpinned=unpinned, seed=seed, rules=rules, time_margin_ms=time_margin_ms
         )
@@ -554,9 +554,10 @@ class Client:
         upload: Optional[blobs.AnyPath],
         setup: Optional[str],
         output: Union[str, Sequence[str], None],
+        words: Iterable[str],
     ) -> Dict[str, Any]:
         directory = folder_of(cwd, scratch, upload)
-        digest = None if upload is None else blobs.snapshot(self._agents, upload, setup)
+        digest = None if upload is None else blobs.snapshot(self._agents, upload, setup, words)
         return present(cwd=directory, upload=digest, setup=setup, output=patterns_of(output))
 
     def _submit(self, run_id: str, queue: Optional[str], spec: RunSpec, budget: Optional[Budget] = None) -> Run:

@@ -255,7 +255,9 @@ class Run:
         if checkpoint is not None:
             body["checkpoint"] = checkpoint
         if upload is not None:
-            body["upload"] = blobs.snapshot(self._agents, upload, self.status().get("setup"))
+            status = self.status()
+            words = (status.get("command") or "").split()
+            body["upload"] = blobs.snapshot(self._agents, upload, status.get("setup"), words)
         retried: Retried = self._agents.post_once(f"{self._path}/retry", body)
         if retried["tasks"]:
             # An older cluster has no record.

@@ -119,7 +119,7 @@ class Shipment:
         if isinstance(upload, Snapshot) and blobs.is_stored(agents, upload.digest):
             return {"upload": upload.digest}
         if upload is not None:
-            digest = blobs.snapshot(agents, upload, options.get("setup"))
+            digest = blobs.snapshot(agents, upload, options.get("setup"), options.get("env") or ())
             if isinstance(upload, Snapshot) and digest != upload.digest:
                 LOG.warning("the upload of %s has expired, so waiting calls run its present files", upload.directory)
             return {"upload": digest}

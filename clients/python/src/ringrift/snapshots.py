@@ -48,7 +48,7 @@ class Snapshots:
         with self._lock:
             if path not in self._projects:
                 self._projects[path] = Project(os.path.realpath(path) if path else path)
-            return {"upload": self._projects[path].current(self._agents, options.get("setup"))}
+            return {"upload": self._projects[path].current(self._agents, options)}
 
     def renew(self, waiting: Iterable[Mapping[str, Any]]) -> None:
         """Keeps its own snapshots and those in these options from expiring, and forgets those that have."""
@@ -70,13 +70,14 @@ class Project:
         self._seen: set[str] = set()
         self._stamps: dict[str, tuple[int, ...]] = {}
 
-    def current(self, agents: Agents, setup: str | None) -> Snapshot:
+    def current(self, agents: Agents, options: Mapping[str, Any]) -> Snapshot:
         has_new_module = self._watch_new_modules()
         stamps = {file: stamp_of(file) for file in self._stamps}
         if self.snapshot is None or has_new_module or stamps != self._stamps:
             # After a failed upload, the next call must try again.
             self.snapshot, self._stamps, self._taken_ns = None, stamps, time.time_ns()
-            self.snapshot = Snapshot(self._root, blobs.snapshot(agents, self._root, setup))
+            digest = blobs.snapshot(agents, self._root, options.get("setup"), options.get("env") or ())
+            self.snapshot = Snapshot(self._root, digest)
         return self.snapshot
 
     def _watch_new_modules(self) -> bool:

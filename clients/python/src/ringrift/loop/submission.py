@@ -38,7 +38,10 @@ def uploaded(
         text = text.replace(encode(BUNDLE), encode(blobs.REFERENCE + digest))
     request: dict[str, Any] = json.loads(text)
     if directory := upload or request["spec"].get("upload"):
-        request["spec"]["upload"] = blobs.snapshot(agents, directory, request["spec"].get("setup"))
+        spec = request["spec"]
+        programs = [spec.get(role) or {} for role in ("play", "prepare", "train")]
+        words = [word for program in programs for word in (*program.get("argv", ()), *program.get("env", ()))]
+        spec["upload"] = blobs.snapshot(agents, directory, spec.get("setup"), words)
     return request
 
 

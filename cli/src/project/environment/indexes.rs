@@ -1,0 +1,68 @@
+//! Indexes and constraints that only this machine knows. Without them, a private name may come from the public index.
+
+use std::path::{Path, PathBuf};
+
+use ringrift_snapshot::requirements::text_of;
+
+use super::{Purpose, name};
+
+const INDEX_VARIABLES: [&str; 6] = [
+    "PIP_INDEX_URL",
+    "PIP_EXTRA_INDEX_URL",
+    "UV_DEFAULT_INDEX",
+    "UV_INDEX",
+    "UV_INDEX_URL",
+    "UV_EXTRA_INDEX_URL",
+];
+const VERSION_VARIABLES: [&str; 6] = [
+    "PIP_CONSTRAINT",
+    "UV_CONSTRAINT",
+    "UV_OVERRIDE",
+    "UV_EXCLUDE_NEWER",
+    "UV_INDEX_STRATEGY",
+    "UV_TORCH_BACKEND",
+];
+/// Their lines begin so if they name an index.
+const INDEX_SETTINGS: [&str; 4] = ["index", "index-url", "extra-index-url", "[[index]]"];
+
+/// Warns a run without a lock, which would name its indexes.
+pub(super) fn warn(purpose: &Purpose) {
+    let is_left_here = |variable: &&str| {
+        std::env::var_os(variable).is_some_and(|value| !value.is_empty())
+            && !purpose.names(variable)
+    };
+    name(
+        "the environment does not follow your variables",
+        INDEX_VARIABLES.into_iter().chain(VERSION_VARIABLES).filter(is_left_here),
+        "pass each with --env NAME, or with --secret NAME if it has a password",
+    );
+    if !INDEX_VARIABLES.iter().any(|variable| purpose.names(variable)) {
+        name(
+            "nodes use their own indexes, and not those of",
+            users_files().into_iter().filter(|file| names_index(file)),
+            "name the index in the project, or pass it with --env PIP_INDEX_URL=URL",
+        );
+    }
+}
+
+/// The configuration of pip and uv that belongs to this user.
+fn users_files() -> Vec<PathBuf> {
+    let path_in = |variable| std::env::var_os(variable).map(PathBuf::from);
+    let home = std::env::home_dir().unwrap_or_default();
+    let config = path_in("XDG_CONFIG_HOME").unwrap_or_else(|| home.join(".config"));
+    let mut files = vec![
+        config.join("pip/pip.conf"),
+        config.join("uv/uv.toml"),
+        home.join(".pip/pip.conf"),
+        home.join("Library/Application Support/pip/pip.conf"),
+    ];
+    files.extend(path_in("VIRTUAL_ENV").map(|environment| environment.join("pip.conf")));
+    files.extend(["PIP_CONFIG_FILE", "UV_CONFIG_FILE"].into_iter().filter_map(path_in));
+    files
+}
+
+fn names_index(file: &Path) -> bool {
+    let text = text_of(file);
+    let mut keys = text.lines().filter_map(|line| line.split([' ', '=']).next());
+    keys.any(|key| INDEX_SETTINGS.contains(&key.replace('_', "-").as_str()))
+}
