@@ -19,6 +19,13 @@ PyMODINIT_FUNC PyInit_fast(void) { puts("old"); return PyModule_Create(&module);
 """
 
 
+def offer_tools(index):
+    for wheel in (TOOLS / "wheels").iterdir():
+        directory = index / wheel.name.split("-")[0].lower().replace("_", "-").replace(".", "-")
+        directory.mkdir(exist_ok=True)
+        (directory / wheel.name).symlink_to(wheel)
+
+
 class WithPip(Lab):
     """The node can fetch the tools from its index."""
 
@@ -26,10 +33,7 @@ class WithPip(Lab):
 
     def setUp(self):
         super().setUp()
-        for wheel in (TOOLS / "wheels").iterdir():
-            directory = self.top / "public" / wheel.name.split("-")[0].lower().replace("_", "-").replace(".", "-")
-            directory.mkdir(exist_ok=True)
-            (directory / wheel.name).symlink_to(wheel)
+        offer_tools(self.top / "public")
         for name in self.programs:
             (self.top / "bin" / name).symlink_to(TOOLS / "python/bin" / name)
 
