@@ -135,20 +135,29 @@ def of_ringrift(directory: Path, scale: float) -> Seconds:
             (project / name).write_text(text)
         edits["editable"] = time_edits(project, run, run_everywhere)["edit"]
 
-        return edits | time_arrays(mapper(agents), scale) | doubling_on(agents, scale)
+        cold = time_arrays(mapper(agents), scale) | doubling_on(agents, scale)
+        return edits | cold | {f"warm {title}": seconds for title, seconds in with_warm_workers(agents, scale).items()}
 
 
-def mapper(agents: Agents) -> Callable[[Any, list[Any]], list[Any]]:
-    return lambda function, items: list(agents.client.map(function, items))
+def with_warm_workers(agents: Agents, scale: float) -> Seconds:
+    import numpy
+
+    # These calls last long enough to reach every slot.
+    mapper(agents, reuse=True)(lambda _array: time.sleep(0.5), [numpy.zeros(1)] * 2 * NODES * SLOTS)
+    return time_arrays(mapper(agents, reuse=True), scale) | doubling_on(agents, scale, reuse=True)
 
 
-def doubling_on(agents: Agents, scale: float) -> Seconds:
+def mapper(agents: Agents, **options: Any) -> Callable[[Any, list[Any]], list[Any]]:
+    return lambda function, items: list(agents.client.map(ringrift.task(function, **options), items))
+
+
+def doubling_on(agents: Agents, scale: float, **options: Any) -> Seconds:
     with agents.client.executor() as executor:
 
         def caller(function: Any) -> Callable[[Any], Any]:
             return lambda item: executor.submit(function, item).result()
 
-        return time_doubling(mapper(agents), caller, scale)
+        return time_doubling(mapper(agents, **options), caller, scale)
 
 
 def of_release(programs: str, directory: Path, scale: float) -> Seconds:
@@ -258,7 +267,11 @@ def section(turns: int, scale: float = 1.0) -> str:
     released = [time_release(scale) for _ in range(min(turns, RELEASE_ROUNDS))]
 
     def beside_release(key: str) -> str:
-        return row("The same", ours[key], "the last release", [turn[key] for turn in released])
+        return row("The same with default options", ours[key], "the last release", [turn[key] for turn in released])
+
+    def beside_ray(title: str, key: str) -> str:
+        warm = row("The same with `reuse=True`", ours[f"warm {key}"], "Ray", rays[key])
+        return f"{row(title, ours[key], 'Ray', rays[key])}\n{warm}"
 
     project = f"First result of a {PROJECT_FILES * FILE_BYTES * scale / 1e6:g} MB project"
     arrays = f"Sums of {round(ARRAYS * scale):,} arrays of"
@@ -268,18 +281,18 @@ def section(turns: int, scale: float = 1.0) -> str:
 Seconds, as the median and range of {turns} rounds ({len(released)} for the last release). \
 Here Ray has {NODES} nodes too. The project's time includes \
 connecting a new client, which is when Ray uploads its `working_dir`. For the arrays, Ray reuses warm workers, while \
-RingRift starts Python and imports NumPy in each run.
+RingRift starts Python and imports NumPy in each run, unless it has `reuse=True`.
 
 | | RingRift | compared with | ratio |
 |---|---|---|---|
 {row(f"{project}, fresh nodes", ours["fresh"], "Ray", rays["fresh"])}
 {row(f"{project}, after an edit", ours["edit"], "Ray", rays["edit"])}
 {row("The same with `-e .`", ours["editable"], "Ray, which installs nothing", rays["edit"])}
-{row(f"{arrays} 8 KB", ours["8 KB"], "Ray", rays["8 KB"])}
-{row(f"{arrays} 1 MB", ours["1 MB"], "Ray", rays["1 MB"])}
-{row(small, ours["doubled 8 KB"], "Ray", rays["doubled 8 KB"])}
+{beside_ray(f"{arrays} 8 KB", "8 KB")}
+{beside_ray(f"{arrays} 1 MB", "1 MB")}
+{beside_ray(small, "doubled 8 KB")}
 {beside_release("doubled 8 KB")}
-{row(large, ours["doubled 1 MB"], "Ray", rays["doubled 1 MB"])}
+{beside_ray(large, "doubled 1 MB")}
 {beside_release("doubled 1 MB")}
 {row(f"{round(SINGLE_CALLS * scale)} calls, one after another", ours["calls"], "Ray", rays["calls"])}
 {beside_release("calls")}
