@@ -308,7 +308,7 @@ class Inputs:
             self.add_list(LIST)
         for member in members().values():
             self.add_package(member)
-        for name in "uv.toml", "poetry.toml", "uv.lock", "poetry.lock", *(["pylock.toml"] if pylock() else []):
+        for name in ["uv.toml", "poetry.toml", "uv.lock", "poetry.lock", *(["pylock.toml"] if pylock() else [])]:
             self.add_file(ROOT / name)
             # A large lock takes seconds to parse.
             for value in set(re.findall(rf'\b(?:{"|".join(PATH_KEYS)}) = "(?!https?:)(.*?)"', text(ROOT / name))):
