@@ -2,15 +2,15 @@
 
 use crate::secrets::TaskSecrets;
 
-/// The variables of uv, Poetry and conda that hold a login have one of these in their names.
-const LOGIN_WORDS: [&str; 4] = ["_USERNAME", "_PASSWORD", "_TOKEN", "_API_KEY"];
+/// The variables of uv, Poetry and conda that hold a login have one of these words in their names.
+const LOGIN_WORDS: [&str; 3] = ["USERNAME", "PASSWORD", "TOKEN"];
 
 /// The part of a variable's value that stays when a login is renewed. A secret counts by its name alone.
 pub(super) fn lasting_part(name: &str, value: &str, secrets: &TaskSecrets) -> String {
     if let Some(secret) = secrets.name_of(value) {
         return secret.to_owned();
     }
-    if LOGIN_WORDS.iter().any(|word| name.contains(word)) {
+    if name.split('_').any(|word| LOGIN_WORDS.contains(&word)) {
         return String::new();
     }
     Vec::from_iter(value.split_whitespace().map(without_user)).join(" ")
@@ -38,7 +38,7 @@ mod tests {
             ("POETRY_PYPI_TOKEN_CORP", "first", ""),
             ("UV_INDEX", "a=https://u:p@w@h/x@y https://t@i", "a=https://h/x@y https://i"),
             ("PIP_INDEX_URL", "https://h/t/abc/simple", "index"),
-            ("UV_PYTHON", "3.12", "3.12"),
+            ("HF_TOKENIZERS_VERSION", "1.0", "1.0"),
         ] {
             assert_eq!(lasting_part(name, value, &secrets), expected);
         }
