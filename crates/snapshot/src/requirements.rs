@@ -4,7 +4,7 @@ mod choice;
 
 use std::path::Path;
 
-pub use choice::{Choice, chosen_by, options_of_uv_run};
+pub use choice::{Choice, chosen_by, names_other_project, options_of_uv_run};
 
 /// The files that give a project an environment by default, besides `pyproject.toml`. The first replaces the others.
 pub const FOLLOWED: [&str; 3] = ["uv.lock", "poetry.lock", "requirements.txt"];

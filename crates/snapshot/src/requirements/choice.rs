@@ -24,7 +24,7 @@ const WITH_VALUE: &str = "--extra --no-extra --group --no-group --only-group --p
     --resolution --prerelease --prerelease-package --fork-strategy --exclude-newer --exclude-newer-package \
     --no-sources-package --reinstall-package --link-mode -C --config-setting --config-settings-package \
     --no-build-isolation-package --no-build-package --no-binary-package --cache-dir -p --python --color \
-    --tls-ca-store --allow-insecure-host --directory --project --config-file";
+    --tls-ca-store --allow-insecure-host --directory --project --config-file --refresh-package";
 
 /// How a node builds an environment from the files of a project.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -56,8 +56,18 @@ impl Choice {
 #[must_use]
 pub fn chosen_by(argv: &[String]) -> Vec<String> {
     let mut options = options_of_uv_run(argv);
+    if options.iter().any(|option| option == "--no-project" || names_other_project(option)) {
+        return Vec::new();
+    }
     options.retain(|option| CHOOSING.contains(&option.split('=').next().unwrap_or(option)));
     options
+}
+
+/// Whether an option of `uv run` leads away from the uploaded directory.
+#[must_use]
+pub fn names_other_project(option: &str) -> bool {
+    let directory = option.strip_prefix("--project=").or(option.strip_prefix("--directory="));
+    directory.is_some_and(|directory| directory.trim_end_matches('/') != ".")
 }
 
 /// All options of a command `uv run`, each as one word. Empty for any other command.
@@ -98,6 +108,8 @@ mod tests {
             ("uv run --extra cu python a.py --extra x", "--extra=cu"),
             ("/bin/uv -q run -p 3.12 --with rich --group=a --no-dev -m a", "--group=a --no-dev"),
             ("uv run --locked -- --extra cu", ""),
+            ("uv run --refresh-package a --project . --extra cu a.py", "--extra=cu"),
+            ("uv run --project sub --extra cu a.py", ""),
             ("uv run run --extra cu", ""),
             ("uv sync --extra cu", ""),
             ("python run --extra cu", ""),

@@ -219,11 +219,15 @@ def install_pylock(env: Environment, lock: Path) -> None:
     env.uv = env.find_uv()
     if not env.uv:
         raise SetupError(f"{lock.name} needs uv, which this node cannot get; install it there")
-    env.install("-r", lock.name, *choice.WORDS, remedy=f"write {lock.name} again with the tool that made it")
+    chosen = [f"--extra={name}" for name in choice.CHOSEN.extra] + [f"--group={name}" for name in choice.CHOSEN.group]
+    if choice.CHOSEN.all_extras:
+        chosen.append("--all-extras")
+    env.install("-r", lock.name, *chosen, remedy=f"write {lock.name} again with the tool that made it")
 
 
 def refuse_choices_for(file: str, *supported: str) -> None:
-    if others := choice.others_than(*supported):
+    """An option that only leaves packages out does no harm if it has no effect."""
+    if others := [option for option in choice.others_than(*supported) if not option.startswith("--no-")]:
         raise SetupError(f"{file} cannot be installed with {', '.join(others)}; use a --setup command of your own")
 
 
