@@ -42,18 +42,16 @@ pub(super) fn warn(project: &Project, purpose: &Purpose) {
     if !files.have_environment() {
         return;
     }
-    let is_other_project =
-        |option: &String| option.starts_with("--project=") || option.starts_with("--directory=");
+    let is_other_project = |option: &String| requirements::names_other_project(option);
     name(
         "the environment is that of the uploaded directory, in spite of",
         purpose.options_of_uv_run().into_iter().filter(is_other_project),
         "upload that project instead, or let uv build it with `--setup true`",
     );
-    if files.choice.options.is_empty() {
-        extras::warn(&files);
-    }
+    extras::warn(&files);
     if files.lock().is_none() {
         indexes::warn(purpose);
+        indexes::warn_of_added(&files, purpose);
         branches::warn(&files);
     }
 }
@@ -73,6 +71,12 @@ impl Files<'_> {
         let locks = ["uv.lock", "poetry.lock", PYLOCK];
         let first = locks.into_iter().find(|name| self.has(name))?;
         if first == PYLOCK && !self.choice.follows_all { None } else { Some(first) }
+    }
+
+    /// Whether the run has an option that begins in one of these ways.
+    fn chooses(&self, starts: &[&str]) -> bool {
+        let mut options = self.choice.options.iter();
+        options.any(|option| starts.iter().any(|start| option.starts_with(start)))
     }
 
     /// A value of `pyproject.toml`, such as `tool.uv.sources`.

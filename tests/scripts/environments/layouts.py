@@ -110,6 +110,12 @@ LAYOUTS = {
     "list_with_a_pin_that_the_extra_index_lacks": Layout(
         {"requirements.txt": "--extra-index-url {vendor}\ntorch==1+cu\nlock==2"}, f"{PIP} -r requirements.txt"
     ),
+    "list_with_a_private_index_that_uv_prefers": Layout(
+        {"requirements.txt": "--extra-index-url {private}\nnet"},
+        f"{UV_PIP} -r requirements.txt",
+        warning="a higher version on the default index replaces a package of",
+        remedy=Submission("--env UV_INDEX_STRATEGY=first-index"),
+    ),
     "list_with_constraints": Layout(
         {"requirements.txt": "-c pins.txt\ntrainer", "pins.txt": "torch<2"}, f"{PIP} -r requirements.txt"
     ),

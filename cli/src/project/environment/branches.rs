@@ -20,7 +20,11 @@ pub(super) fn warn(files: &Files<'_>) {
     {
         add_of_list(&files.project.root.join(list), &mut read, &mut moving);
     }
-    for path in ["project.dependencies", "tool.uv", "tool.poetry"] {
+    let mut paths = vec!["project.dependencies", "tool.uv", "tool.poetry"];
+    if !files.choice.options.is_empty() {
+        paths.extend(["project.optional-dependencies", "dependency-groups"]);
+    }
+    for path in paths {
         files.setting(path).into_iter().for_each(|value| add_of_value(value, &mut moving));
     }
     name(
@@ -65,8 +69,8 @@ fn add_of_value(value: &Value, moving: &mut BTreeSet<String>) {
 
 /// The repository and the branch in a requirement such as `net @ git+https://host/net@main`.
 fn moving_url(requirement: &str) -> Option<String> {
-    let (_name, rest) = requirement.split_once("git+")?;
-    let url = rest.split([' ', '#', ';', '"', '\'']).next()?;
+    let (_name, rest) = requirement.split(" #").next()?.split_once("git+")?;
+    let url = rest.split([' ', '#', '?', ';', '"', '\'']).next()?;
     let (_scheme, location) = url.split_once("//")?;
     // An `@` before the path belongs to the login.
     let path = &location[location.find('/')?..];
@@ -84,13 +88,14 @@ fn is_fixed(reference: &str) -> bool {
     let is_commit = reference.len() >= COMMIT_DIGITS_MIN
         && reference.chars().all(|digit| digit.is_ascii_hexdigit());
     let mut parts = reference.trim_start_matches('v').split('.');
-    let is_version = parts.clone().count() > 1
+    let is_version = (reference.starts_with('v') || reference.contains('.'))
         && parts.all(|part| part.starts_with(|digit: char| digit.is_ascii_digit()));
     is_commit || is_version || reference.starts_with("refs/tags/")
 }
 
-/// Without the scheme and any login.
-fn shown(url: &str, branch: Option<&str>) -> String {
+/// Without the scheme, and without a login or a query that may hold one.
+pub(super) fn shown(url: &str, branch: Option<&str>) -> String {
+    let url = url.split('?').next().unwrap_or(url);
     let place = url.rsplit('@').next().unwrap_or(url);
     let place = place.split_once("//").map_or(place, |(_scheme, rest)| rest);
     branch.map_or_else(|| place.to_owned(), |branch| format!("{place}@{branch}"))
@@ -111,7 +116,9 @@ mod tests {
             ("git+https://host/net@1.x", Some("host/net@1.x")),
             ("git+https://host/net@v1.2.0rc1", None),
             ("git+https://host/net@0a1b2c3", None),
-            ("net==1", None),
+            ("git+https://host/net?private_token=key", Some("host/net")),
+            ("git+https://host/net@v2", None),
+            ("net==1  # was git+https://host/net", None),
         ] {
             assert_eq!(moving_url(requirement).as_deref(), expected, "{requirement}");
         }

@@ -16,7 +16,7 @@ struct Part<'a> {
     requirements: &'a Value,
 }
 
-/// Warns a run that has chosen none.
+/// A run that names an extra or a group is taken to know of the others.
 pub(super) fn warn(files: &Files<'_>) {
     let installed = installed(&files.project.root);
     let usual = usual_packages(files);
@@ -24,8 +24,14 @@ pub(super) fn warn(files: &Files<'_>) {
         let packages = packages_in(part.requirements);
         packages.is_subset(&installed) && !packages.is_subset(&usual)
     };
-    let parts = optional_extras(files).into_iter().chain(optional_groups(files));
-    let missed = parts.filter(|part| is_installed(part) || chooses_source(files, part));
+    let mut parts = Vec::new();
+    if !files.chooses(&["--extra", "--all-extras", "--package"]) {
+        parts.extend(optional_extras(files));
+    }
+    if !files.chooses(&["--group", "--all-groups", "--only-", "--package"]) {
+        parts.extend(optional_groups(files));
+    }
+    let missed = parts.into_iter().filter(|part| is_installed(part) || chooses_source(files, part));
     let options = Vec::from_iter(missed.map(|part| format!("--{} {}", part.kind, part.name)));
     if let Some(first) = options.first() {
         name(

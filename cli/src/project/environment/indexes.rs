@@ -4,7 +4,8 @@ use std::path::{Path, PathBuf};
 
 use ringrift_snapshot::requirements::text_of;
 
-use super::{Purpose, name};
+use super::branches::shown;
+use super::{Files, Purpose, name};
 
 const INDEX_VARIABLES: [&str; 6] = [
     "PIP_INDEX_URL",
@@ -25,6 +26,9 @@ const VERSION_VARIABLES: [&str; 6] = [
 /// Their lines begin so if they name an index.
 const INDEX_SETTINGS: [&str; 4] = ["index", "index-url", "extra-index-url", "[[index]]"];
 
+/// These have further builds of public packages, and no private ones.
+const VENDORS: [&str; 3] = ["download.pytorch.org", "pypi.nvidia.com", "repo.radeon.com"];
+
 /// Warns a run without a lock, which would name its indexes.
 pub(super) fn warn(purpose: &Purpose) {
     let is_left_here = |variable: &&str| {
@@ -43,6 +47,22 @@ pub(super) fn warn(purpose: &Purpose) {
             "name the index in the project, or pass it with --env PIP_INDEX_URL=URL",
         );
     }
+}
+
+/// pip's rule for an added index lets anyone who publishes a private name replace that package.
+pub(super) fn warn_of_added(files: &Files<'_>, purpose: &Purpose) {
+    if purpose.names("UV_INDEX_STRATEGY") || files.setting("tool.uv.index-strategy").is_some() {
+        return;
+    }
+    let list = text_of(&files.project.root.join("requirements.txt"));
+    let values = list.lines().filter_map(|line| line.trim().strip_prefix("--extra-index-url"));
+    let urls = values.filter_map(|value| value.trim_start_matches('=').split_whitespace().next());
+    let added = urls.map(|url| shown(url, None));
+    name(
+        "warning: as with pip, a higher version on the default index replaces a package of",
+        added.filter(|place| !VENDORS.iter().any(|vendor| place.starts_with(vendor))),
+        "`--env UV_INDEX_STRATEGY=first-index` prefers the added index, and `=unsafe-best-match` confirms pip's rule",
+    );
 }
 
 /// The configuration of pip and uv that belongs to this user.
