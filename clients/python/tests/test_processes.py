@@ -71,7 +71,6 @@ def track(number):
 
     def test_a_crash_has_the_error_that_it_has_in_a_worker(self):
         def crash(code):
-            atexit.register(os._exit, 9)
             if code < 0:
                 os.kill(os.getpid(), -code)
             if code > 0:
@@ -84,6 +83,11 @@ def track(number):
             errors.append([task.get("error") for task in calls.run.tasks()])
         self.assertEqual(errors[1], errors[0])
         self.assertEqual([bool(error) for error in errors[0]], [True, True, True, False])
+
+    def test_a_call_fails_with_its_exit(self):
+        with self.client.executor(own_process=True) as executor:
+            error = executor.submit(lambda: bool(atexit.register(os._exit, 9))).exception()
+        self.assertIn("9", error.text.partition(": ")[2])
 
     def test_a_call_gets_sigterm_once_and_has_its_grace(self):
         def save(file):

@@ -25,7 +25,7 @@ def fork_for_each(lines: Iterable[str], replies: IO[bytes], *, forwards_sigterm:
             return [line], reply
         with reply:
             status = wait_for(child, forwards_sigterm)
-            if reply.seek(0, os.SEEK_END) == 0 or not ends_a_line(reply):
+            if status != 0 or reply.seek(0, os.SEEK_END) == 0:
                 exit_with(status)
             reply.seek(0)
             shutil.copyfileobj(reply, replies)
@@ -45,11 +45,6 @@ def wait_for(child: int, forwards_sigterm: bool) -> int:
     _, status = os.waitpid(child, 0)
     signal.signal(signal.SIGTERM, before)
     return os.waitstatus_to_exitcode(status)
-
-
-def ends_a_line(file: IO[bytes]) -> bool:
-    file.seek(-1, os.SEEK_END)
-    return file.read() == b"\n"
 
 
 def exit_with(status: int) -> NoReturn:
