@@ -2,6 +2,7 @@
 
 import base64
 import functools
+import logging
 import os
 import pickle
 import random
@@ -59,6 +60,12 @@ class Reuse(unittest.TestCase):
                 Settings.scale = scale
                 values = executor.map(lambda n, settings=Settings: n * settings.scale, range(200))
                 self.assertEqual(list(values), [n * scale for n in range(200)])
+
+    def test_a_warm_worker_takes_the_log_level_of_each_run(self):
+        with self.client.executor() as executor:
+            for level in [logging.INFO, logging.WARNING] * len(self.turns):
+                with mock.patch.object(logging.root, "level", level):
+                    self.assertEqual(executor.submit(lambda: logging.root.level).result(), level)
 
     def test_calls_that_are_submitted_together_see_their_own_class_attributes(self):
         class Settings:

@@ -58,7 +58,7 @@ def attribute(module: str, name: str) -> Any:
 
 def logger(name: str, level: int) -> logging.Logger:
     found = logging.getLogger(name)
-    if found.level == logging.NOTSET:
+    if level != logging.NOTSET:
         found.setLevel(level)
     return found
 

@@ -47,6 +47,8 @@ class Runner:
     def __init__(self) -> None:
         self.is_spoilt = False
         self._directory = os.getcwd()
+        self._first_argv = sys.argv.copy()
+        self._log_level = logging.WARNING
         # A function may remove a secret from the environment once it has read it.
         self._first_env = dict(os.environ)
         self._kept: Dict[str, Tuple[Call, Definitions]] = {}
@@ -57,7 +59,7 @@ class Runner:
         settings = json.loads(os.environ.pop(SETTINGS_VARIABLE, "{}"))
         may_be_bytes = os.environ.pop(BYTES_VARIABLE, "") == "accepted"
         secrets = TaskSecrets({name: self._first_env.get(name, "") for name in settings.get("secrets", ())})
-        imitate_caller(settings)
+        self._imitate_caller(settings)
         self._return_to_directory()
         try:
             call, definitions = self._load(os.environ[VARIABLE])
@@ -87,6 +89,16 @@ class Runner:
                 sys.stderr.flush()
 
         return answer
+
+    def _imitate_caller(self, settings: Dict[str, Any]) -> None:
+        sys.argv[:] = settings.get("argv", self._first_argv)
+        # While the caller's level stays, so does one that an imported module has set.
+        if (level := settings.get("log_level", logging.WARNING)) != self._log_level:
+            self._log_level = level
+            logging.root.setLevel(level)
+        # A handler on the root would make the function's own `basicConfig` do nothing.
+        if logging.lastResort:
+            logging.lastResort.setLevel(logging.NOTSET)
 
     def _return_to_directory(self) -> None:
         # A call may have removed it.
@@ -146,15 +158,6 @@ def main() -> None:
         if runner.is_spoilt and not settings.get("own_process"):
             # The next task gets a new worker. A normal exit may wait for the GPU.
             os._exit(0)
-
-
-def imitate_caller(settings: Dict[str, Any]) -> None:
-    sys.argv[:] = settings.get("argv", sys.argv)
-    if "log_level" in settings:
-        logging.root.setLevel(settings["log_level"])
-    # A handler on the root would make the function's own `basicConfig` do nothing.
-    if logging.lastResort:
-        logging.lastResort.setLevel(logging.NOTSET)
 
 
 def failure(task: Dict[str, Any], **fields: Any) -> Iterable[bytes]:

@@ -65,7 +65,6 @@ class Shipment:
         command = [*self._runner(options), name]
         job = {**options, **self._directory(options), "command": command, "env": environment_of(options)}
         settings = settings_of(options)
-        imitated = surroundings.settings_for(self.definitions.known)
         surroundings.warn_of_differences(self.definitions.known, job["env"])
         if job.pop("own_process", False):
             settings.update(own_process=True, sigterm=options.get("sigterm"))
@@ -77,10 +76,10 @@ class Shipment:
             shared = repr((reuse, settings, sorted(job["env"].items()))).encode()
             job["env"][REUSE_VARIABLE] = hashlib.blake2b(shared, digest_size=12).hexdigest()
         if fingerprint:
-            context = job, settings, root_of(options), queue_of(options.get("queue")), imitated.get("argv")
+            context = job, settings, root_of(options), queue_of(options.get("queue"))
             self.fingerprint = settings["fingerprint"] = fingerprint.end((function, numbers, fixed, context))
-        # A warm worker takes these anew with each run, so they do not count for its reuse.
-        settings.update(imitated)
+        # A warm worker takes these anew with each run, so they count neither for its reuse nor for the fingerprint.
+        settings.update(surroundings.settings_for(self.definitions.known))
         env = {VARIABLE: pickled, SETTINGS_VARIABLE: json.dumps(settings), **(packs.env if packs else {}), **job["env"]}
         return {**job, "count": len(numbers or rows), "each": rows or None, "env": env, "persistent": True}
 

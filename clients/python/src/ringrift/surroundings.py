@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import dis
 import functools
 import logging
 import os
@@ -14,7 +15,7 @@ from .deferred import global_names
 from .of_process import is_global_generator
 from .progress import warn_once
 
-ARGUMENT_READERS = frozenset({"argv", "parse_args", "parse_known_args", "parse_intermixed_args"})
+PARSERS = frozenset({"parse_args", "parse_known_args", "parse_intermixed_args"})
 VARIABLE_READERS = frozenset({"environ", "getenv"})
 VARIABLES_OF_NODES = ("RINGRIFT_", "CUDA_", "ROCR_", "PATH", "HOME", "LANG", "PYTHON", "VIRTUAL_ENV", "CONDA_PREFIX")
 """A task gets its own values of the variables that begin so."""
@@ -27,13 +28,18 @@ class Words(NamedTuple):
 
     names: frozenset[str]
     texts: frozenset[str]
+    """Constants that could name a variable, unless they are only assigned to."""
+    reads_arguments: bool
 
 
 def settings_for(definitions: Iterable[Any]) -> dict[str, Any]:
     """Settings for the runner. A command line may hold a secret, so it travels only if the code reads it."""
     settings: dict[str, Any] = {}
-    if any(ARGUMENT_READERS & words_of(function.__code__).names for function in functions_in(definitions)):
-        settings["argv"] = sys.argv
+    for function in functions_in(definitions):
+        if words_of(function.__code__).reads_arguments:
+            settings["argv"] = sys.argv
+            if sys.argv[1:]:
+                warn_once(f"{function.__name__} reads your command line, so every read token can see that in its run")
     if logging.root.level != logging.WARNING:
         settings["log_level"] = logging.root.level
     return settings
@@ -77,10 +83,20 @@ def is_own_generator(value: Any) -> bool:
 def words_of(code: types.CodeType) -> Words:
     names = set(code.co_names)
     texts: set[str] = set()
+    reads_arguments = False
+    steps = list(dis.get_instructions(code))
+    for step, following in zip(steps, steps[1:]):
+        if not isinstance(step.argval, str):
+            continue
+        if step.opname == "LOAD_CONST" and step.argval.isidentifier() and following.opname != "STORE_SUBSCR":
+            texts.add(step.argval)
+        is_called_bare = following.opname.startswith(("CALL", "PRECALL")) and following.arg == 0
+        if (step.argval in PARSERS and is_called_bare) or (step.argval == "sys" and following.argval == "argv"):
+            reads_arguments = True
     for constant in code.co_consts:
         if isinstance(constant, types.CodeType):
-            names |= words_of(constant).names
-            texts |= words_of(constant).texts
-        elif isinstance(constant, str) and constant.isidentifier():
-            texts.add(constant)
-    return Words(frozenset(names), frozenset(texts))
+            inner = words_of(constant)
+            names |= inner.names
+            texts |= inner.texts
+            reads_arguments |= inner.reads_arguments
+    return Words(frozenset(names), frozenset(texts), reads_arguments)

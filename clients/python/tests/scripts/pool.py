@@ -255,7 +255,7 @@ def variable_of_the_caller(_):
     return os.getenv("STUDY_RATE", "unset")
 
 
-@case()
+@case(warning="reads your command line")
 def parsed_arguments(_):
     parser = argparse.ArgumentParser()
     parser.add_argument("--epochs", type=int, default=1)
@@ -263,6 +263,12 @@ def parsed_arguments(_):
 
 
 @case()
+def arguments_of_its_own(_):
+    os.environ["STUDY_RATE"] = "0.2"
+    return argparse.ArgumentParser().parse_args([])
+
+
+@case(warning="reads your command line")
 def raw_arguments(_):
     return sys.argv[1:]
 
