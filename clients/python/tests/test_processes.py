@@ -3,6 +3,7 @@
 import atexit
 import os
 import signal
+import subprocess
 import sys
 import tempfile
 import time
@@ -68,6 +69,19 @@ def track(number):
             self.assertEqual(list(executor.map(abs, range(-40, 0))), list(range(40, 0, -1)))
             self.assertIsInstance(executor.submit(int, "e4").exception(), ValueError)
         self.assertEqual(len(set(pids)), 3)
+
+    def test_later_tasks_of_a_batch_have_the_variables_of_its_first(self):
+        source = """
+import os, sys
+from ringrift.forking import fork_for_each
+
+lines, replies = fork_for_each(['{"env": {"FUNCTION": "new"}}', "{}"], sys.stdout.buffer, forwards_sigterm=False)
+for line in lines:
+    replies.write(f"{os.environ['FUNCTION']}\\n".encode())
+    replies.flush()
+"""
+        replies = subprocess.check_output([sys.executable, "-c", source], env={**os.environ, "FUNCTION": "old"})
+        self.assertEqual(replies, b"new\nnew\n")
 
     def test_a_crash_has_the_error_that_it_has_in_a_worker(self):
         def crash(code):

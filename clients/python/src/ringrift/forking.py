@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import json
 import os
 import shutil
 import signal
@@ -18,6 +19,8 @@ def fork_for_each(lines: Iterable[str], replies: IO[bytes], *, forwards_sigterm:
     The parent never loads a function, so each child begins as a new interpreter would.
     """
     for line in lines:
+        # Only the first task of a batch brings the variables of its run.
+        os.environ.update(json.loads(line).get("env", {}))
         reply = open(anonymous_file(), "w+b")
         child = os.fork()
         if child == 0:
