@@ -16,6 +16,7 @@ from .freshness import module_files
 
 PRECOMPILED = {
     *(f"ringrift/{name}.py" for name in ("__init__", "pickling", "problem", "protocol", "runner", "values")),
+    "ringrift/caller.py",
     "ringrift/closures.py",
     "ringrift/deferred.py",
     "ringrift/freshness.py",

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Callable, Dict, Iterable, List, Mapping, 
 from typing import Hashable, Literal, Sized, TypedDict, TypeVar, Union, cast, overload
 from urllib.parse import urlencode
 
-from . import attachment, blobs, connection, network, patience, staleness
+from . import attachment, blobs, caller, connection, network, patience, staleness
 from .capture import Code
 from .empty import EmptyRun
 from .executor import Executor
@@ -22,7 +22,6 @@ from .loop.definition import Training
 from .loop.request import merged
 from .pauses import Pausing, finish
 from .problem import RingRiftError, invalid
-from .protocol import WORK_ID_VARIABLE
 from .run import Results, Run
 from .shipping import Shipment
 from .snapshots import Snapshots
@@ -30,7 +29,6 @@ from .spec import Command, Grid, argv_of, folder_of, fresh_id, present, resource
 from .spec import failures_of, patterns_of, queue_of, with_activated
 from .tables import table_fields
 from .training_run import TrainingRun
-from .values import CALLER_VARIABLE
 from .wire import Budget, Contestant, Hypotheses, Peer, RunSpec, Status, Submit, Submitted, UsageTable
 
 if TYPE_CHECKING:
@@ -231,8 +229,8 @@ class Client:
         if upload is None:
             env = with_activated(env, os.environ)
         # A run with an id of the user's may be submitted again from elsewhere, and must then be the same.
-        if run_id is None and WORK_ID_VARIABLE in os.environ:
-            env = {**(env or {}), CALLER_VARIABLE: os.environ[WORK_ID_VARIABLE]}
+        if run_id is None and caller.work_id:
+            env = {**(env or {}), caller.VARIABLE: caller.work_id}
         job = present(
             argv=argv_of(command),
             completions=count,

@@ -7,7 +7,6 @@ from collections.abc import Iterable
 from typing import IO
 
 SETTINGS_VARIABLE = "SETTINGS_OF_RINGRIFT"
-WORK_ID_VARIABLE = "RINGRIFT_WORK_ID"
 VERSION = f"{sys.version_info[0]}.{sys.version_info[1]}"
 DECLINED = "cannot run on this node: "
 

@@ -19,11 +19,12 @@ import traceback
 import types
 from typing import Any, Callable, Dict, Iterable, Tuple
 
+from . import caller
 from .freshness import Freshness, pending_lines
 from .isolation import Frozen
 from .masking import TaskSecrets
 from .pickling import Definitions, load_function
-from .protocol import DECLINED, SETTINGS_VARIABLE, VERSION, WORK_ID_VARIABLE, take_streams
+from .protocol import DECLINED, SETTINGS_VARIABLE, VERSION, take_streams
 from .relaunch import RelaunchGuard
 from .values import BYTES_VARIABLE, FIRST_PACK_VARIABLE, PIECES, RETRY_VARIABLE, VARIABLE, reply, unpack, unsealed
 
@@ -148,7 +149,7 @@ def main() -> None:
         if attempt != task["attempt"]:
             attempt = task["attempt"]
             os.environ["RINGRIFT_ATTEMPT"] = str(attempt)
-        os.environ[WORK_ID_VARIABLE] = task["id"]
+        caller.work_id = task["id"]
         reply_parts = answer(task)
         guard.end_call()
         replies.writelines(reply_parts)

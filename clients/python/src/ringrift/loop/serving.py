@@ -13,6 +13,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import IO, Any
 
+from .. import caller
 from ..problem import RingRiftError
 from ..protocol import decline, take_streams
 from ..relaunch import RelaunchGuard
@@ -57,6 +58,7 @@ def serve(file: Path) -> None:
         task = json.loads(line)
         os.environ[f"{PREFIX}ATTEMPT"] = str(task["attempt"])
         os.environ.update(task.get("env", {}))
+        caller.work_id = task["id"]
         reply: dict[str, Any] = {"id": task["id"]}
         try:
             roles = roles or Roles(source.read(file))
