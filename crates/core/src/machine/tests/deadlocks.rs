@@ -57,6 +57,20 @@ fn callers_that_hold_all_slots_are_a_deadlock_until_one_ends() {
 }
 
 #[test]
+fn the_moment_between_two_nested_tasks_in_one_slot_is_none() {
+    let mut bench = Bench::default();
+    let outer = bench.nest("outer", None, 1);
+    bench.claim("n", 1);
+    bench.nest("inner", Some(outer), 2);
+    let first = bench.claim("n", 1)[0];
+    bench.pass_three_seconds();
+    bench.complete(first).expect("completed");
+    assert_eq!(bench.deadlock_of(outer), None);
+    bench.pass_three_seconds();
+    assert!(bench.deadlock_of(outer).is_some(), "the slot has gone");
+}
+
+#[test]
 fn a_deadlock_may_have_several_levels() {
     let mut bench = Bench::default();
     let outer = bench.nest("outer", None, 1);

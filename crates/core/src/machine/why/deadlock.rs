@@ -7,15 +7,16 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use super::Explainer;
-use crate::id::{RunId, WorkId};
+use crate::id::{NodeId, RunId, WorkId};
 use crate::machine::Machine;
 use crate::queue::item::{Item, NewItem, State};
 use crate::queue::process::CALLER_VARIABLE;
 use crate::queue::why::{Deadlock, Reason};
 use crate::run::{Run, RunSpec};
-use crate::time::Span;
+use crate::time::{Moment, Span};
 
-/// The machine does not know the slots of nodes. One that is free takes a task much sooner than this.
+/// The machine does not know the slots of nodes. One that is free, or has just become so, takes a task much sooner
+/// than this.
 const UNCLAIMED_MIN: Span = Span::seconds(3);
 
 impl Run {
@@ -94,17 +95,26 @@ impl Explainer<'_> {
             return None;
         }
         let is_limited = !self.queue_limits(queue, &needs.demand).is_empty();
-        let is_of_queue =
-            |id: &WorkId| self.machine.item(*id).is_some_and(|held| held.request.queue == *queue);
+        let frees_room = |node: &NodeId, id: &WorkId| {
+            if is_limited {
+                self.machine.item(*id).is_some_and(|other| other.request.queue == *queue)
+            } else {
+                self.is_able(node, (work_type, needs)) && self.is_large_enough(node, &needs.demand)
+            }
+        };
+        let is_recent = |(end, _id): &&(Moment, WorkId)| facts.now.since(*end) < UNCLAIMED_MIN;
+        for ended in [&index.finished, &index.dead] {
+            for (_end, id) in ended.iter().rev().take_while(is_recent) {
+                let node = self.machine.item(*id).and_then(|other| other.last_node.as_ref());
+                if node.is_some_and(|node| frees_room(node, id)) {
+                    return None;
+                }
+            }
+        }
         let mut holders = Vec::new();
         for (node, of_node) in &index.nodes {
-            if is_limited {
-                holders.extend(of_node.held.iter().copied().filter(is_of_queue));
-            } else if self.is_able(node, (work_type, needs))
-                && self.is_large_enough(node, &needs.demand)
-            {
-                holders.extend(&of_node.held);
-            }
+            let held = of_node.held.iter().chain(&of_node.stops);
+            holders.extend(held.filter(|id| frees_room(node, id)));
         }
         if holders.is_empty() { None } else { Some(holders) }
     }
