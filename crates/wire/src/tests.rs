@@ -133,6 +133,7 @@ fn the_words_of_work_items_stay() {
         (PendingReason::InLine, "in_line"),
         (PendingReason::NoClaimer, "no_claimer"),
         (PendingReason::ClusterUnhealthy, "cluster_unhealthy"),
+        (PendingReason::Deadlock, "deadlock"),
     ]);
 }
 
