@@ -196,11 +196,14 @@ async fn s3_server(dir: &Path, port: u16) -> (Program, Vec<TempPath>) {
     }
     let server = isolated(dir, "weed", CREDENTIALS, text(&installed).trim().as_ref(), &flags);
     let create = format!(
-        "-fsS --noproxy * --aws-sigv4 aws:amz:us-east-1:s3 -u tester:sesame -X PUT http://127.0.0.1:{port}/fleet"
+        "-sS -o /dev/null -w %{{http_code}} --noproxy * --aws-sigv4 aws:amz:us-east-1:s3 -u tester:sesame \
+         -X PUT http://127.0.0.1:{port}/fleet"
     );
     let created = || async {
         let reply = Command::new("curl").args(create.split(' ')).output().await.unwrap();
-        reply.status.success().then_some(Some(())).ok_or(format!("{reply:?} {}", server.tail()))
+        // SeaweedFS also creates a bucket for its first object, which a waiting agent may have sent.
+        let exists = ["200", "409"].contains(&text(&reply).as_str());
+        exists.then_some(Some(())).ok_or(format!("{reply:?} {}", server.tail()))
     };
     wait_for("the bucket exists", LIMIT, created).await.unwrap();
     (server, sockets)
