@@ -50,7 +50,7 @@ pub(super) fn warn(project: &Project, purpose: &Purpose) {
     );
     extras::warn(&files);
     if files.lock().is_none() {
-        indexes::warn(purpose);
+        indexes::warn(&files, purpose);
         indexes::warn_of_added(&files, purpose);
         branches::warn(&files);
     }
@@ -189,4 +189,12 @@ fn value_at<'a>(table: &'a Table, path: &str) -> Option<&'a Value> {
 /// The entries of a list, or the value alone.
 fn entries(value: &Value) -> &[Value] {
     value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice)
+}
+
+/// A URL without its scheme, and without a login or a query that may hold one.
+fn shown(url: &str, branch: Option<&str>) -> String {
+    let url = url.split('?').next().unwrap_or(url);
+    let place = url.rsplit('@').next().unwrap_or(url);
+    let place = place.split_once("//").map_or(place, |(_scheme, rest)| rest);
+    branch.map_or_else(|| place.to_owned(), |branch| format!("{place}@{branch}"))
 }

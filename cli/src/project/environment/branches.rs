@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use ringrift_snapshot::requirements::text_of;
 use toml::Value;
 
-use super::{Files, OF_CONDA, name};
+use super::{Files, OF_CONDA, name, shown};
 
 /// Git abbreviates a commit to no fewer digits.
 const COMMIT_DIGITS_MIN: usize = 7;
@@ -91,14 +91,6 @@ fn is_fixed(reference: &str) -> bool {
     let is_version = (reference.starts_with('v') || reference.contains('.'))
         && parts.all(|part| part.starts_with(|digit: char| digit.is_ascii_digit()));
     is_commit || is_version || reference.starts_with("refs/tags/")
-}
-
-/// Without the scheme, and without a login or a query that may hold one.
-pub(super) fn shown(url: &str, branch: Option<&str>) -> String {
-    let url = url.split('?').next().unwrap_or(url);
-    let place = url.rsplit('@').next().unwrap_or(url);
-    let place = place.split_once("//").map_or(place, |(_scheme, rest)| rest);
-    branch.map_or_else(|| place.to_owned(), |branch| format!("{place}@{branch}"))
 }
 
 #[cfg(test)]

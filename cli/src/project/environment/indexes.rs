@@ -4,8 +4,7 @@ use std::path::{Path, PathBuf};
 
 use ringrift_snapshot::requirements::text_of;
 
-use super::branches::shown;
-use super::{Files, Purpose, name};
+use super::{Files, Purpose, name, shown};
 
 const INDEX_VARIABLES: [&str; 6] = [
     "PIP_INDEX_URL",
@@ -15,7 +14,9 @@ const INDEX_VARIABLES: [&str; 6] = [
     "UV_INDEX_URL",
     "UV_EXTRA_INDEX_URL",
 ];
-const VERSION_VARIABLES: [&str; 6] = [
+const OTHER_VARIABLES: [&str; 8] = [
+    "PIP_FIND_LINKS",
+    "UV_FIND_LINKS",
     "PIP_CONSTRAINT",
     "UV_CONSTRAINT",
     "UV_OVERRIDE",
@@ -24,26 +25,27 @@ const VERSION_VARIABLES: [&str; 6] = [
     "UV_TORCH_BACKEND",
 ];
 /// Their lines begin so if they name an index.
-const INDEX_SETTINGS: [&str; 4] = ["index", "index-url", "extra-index-url", "[[index]]"];
+const INDEX_SETTINGS: [&str; 5] =
+    ["index", "index-url", "extra-index-url", "find-links", "[[index]]"];
 
 /// These have further builds of public packages, and no private ones.
 const VENDORS: [&str; 3] = ["download.pytorch.org", "pypi.nvidia.com", "repo.radeon.com"];
 
 /// Warns a run without a lock, which would name its indexes.
-pub(super) fn warn(purpose: &Purpose) {
+pub(super) fn warn(files: &Files<'_>, purpose: &Purpose) {
     let is_left_here = |variable: &&str| {
         std::env::var_os(variable).is_some_and(|value| !value.is_empty())
             && !purpose.names(variable)
     };
     name(
         "the environment does not follow your variables",
-        INDEX_VARIABLES.into_iter().chain(VERSION_VARIABLES).filter(is_left_here),
+        INDEX_VARIABLES.into_iter().chain(OTHER_VARIABLES).filter(is_left_here),
         "pass each with --env NAME, or with --secret NAME if it has a password",
     );
     if !INDEX_VARIABLES.iter().any(|variable| purpose.names(variable)) {
         name(
             "nodes use their own indexes, and not those of",
-            users_files().into_iter().filter(|file| names_index(file)),
+            users_files().into_iter().chain(outer_file(files)).filter(|file| names_index(file)),
             "name the index in the project, or pass it with --env PIP_INDEX_URL=URL",
         );
     }
@@ -79,6 +81,15 @@ fn users_files() -> Vec<PathBuf> {
     files.extend(path_in("VIRTUAL_ENV").map(|environment| environment.join("pip.conf")));
     files.extend(["PIP_CONFIG_FILE", "UV_CONFIG_FILE"].into_iter().filter_map(path_in));
     files
+}
+
+/// uv takes the nearest `uv.toml` above a project that has no settings of its own.
+fn outer_file(files: &Files<'_>) -> Option<PathBuf> {
+    if files.has("uv.toml") || files.setting("tool.uv").is_some() {
+        return None;
+    }
+    let above = files.project.root.ancestors().skip(1);
+    above.map(|directory| directory.join("uv.toml")).find(|file| file.is_file())
 }
 
 fn names_index(file: &Path) -> bool {
