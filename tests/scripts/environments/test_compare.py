@@ -163,6 +163,16 @@ for name, layout in LAYOUTS.items():
     setattr(Layouts, f"test_{name}", lambda self, layout=layout: self.compare(layout))
 
 
+class EntryPoints(World):
+    def test_those_of_a_locked_project_come_with_all_packages(self):
+        pyproject = f'{BUILD}{PROJECT}scripts.greet = "app:main"'
+        write(self.project, {"pyproject.toml": pyproject, "app/__init__.py": "def main(): print('hello')"})
+        self.locally("uv lock")
+        for node in NODES:
+            ended = self.submit(node, "--upload . --setup 'ringrift-env --all-packages'", "greet")
+            self.assertEqual(ended.stdout, "hello\n", ended.stderr)
+
+
 class Logins(World):
     def test_a_renewed_login_changes_no_environment(self):
         private = self.places["private"]
