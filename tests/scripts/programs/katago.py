@@ -45,11 +45,22 @@ def say(text: str) -> None:
     print(f"[{time.monotonic() - BEGAN:4.0f} s] {text}", flush=True)
 
 
+def checked_status(cluster: RentedCluster) -> dict[str, Any]:
+    """A Training repeats a failed step without end, so the test stops at the first one."""
+    status = cluster.client.training("katago").status()
+    for run in status["runs"]:
+        if run["failed"]:
+            task = cluster.client.run(run["run_id"]).first_task("failed")
+            raise SystemExit(f"a task of {run['run_id']} has failed: {task}")
+    return status
+
+
 def replace_machine_of(cluster: RentedCluster, run: str, states: set[str], hidden: Path) -> None:
     """Kills the machine of a task of this run as soon as that has one of these states, and rents a new one."""
     found = []
 
     def has_task() -> bool:
+        checked_status(cluster)
         tasks = cluster.client._agents.get(f"/runs/{run}/tasks")["tasks"]
         found.extend(task["node_id"] for task in tasks if task["status"] in states)
         return bool(found)
@@ -108,9 +119,9 @@ def train(cluster: RentedCluster, own: Path, changes: tuple[str, ...]) -> dict[s
     # A player whose shard was ready replies at once, and plays on.
     replace_machine_of(cluster, "katago.g2.play", {"running", "done"}, own)
     replace_machine_of(cluster, "katago.g3.train", {"running"}, own)
-    status = cluster.client.training("katago").wait(timeout=GENERATIONS * STEP_SECONDS_MAX)
+    wait_for("the end", GENERATIONS * STEP_SECONDS_MAX, lambda: checked_status(cluster)["phase"] == "complete")
     print(cluster.type("training", "show", "katago"))
-    return status
+    return checked_status(cluster)
 
 
 def main() -> None:
@@ -124,7 +135,7 @@ def main() -> None:
             for _ in range(2):
                 cluster.rent(hidden=own)
             status = train(cluster, own, () if checkout else SHORT)
-            assert status["phase"] == "complete" and status["champion"] > 0, status
+            assert status["champion"] > 0, status
             assert all(generation["gate"]["pairs"] for generation in status["generations"][1:]), status
             check_lineage(cluster, directory / "export")
 
