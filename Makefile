@@ -68,7 +68,7 @@ site: ## the documents as a site, in target/site
 	@packaging/site $(TARGET)/site
 
 ##@ Longer checks
-.PHONY: verify test-full sim chaos jax pytorch katago spot soak gossip slurm azurite systemd browser receivers releases installs empty-root
+.PHONY: verify test-full sim chaos jax pytorch katago variants spot soak gossip slurm azurite systemd browser receivers releases installs empty-root
 
 verify: ## format, lints, rules, generated files, licences, documentation; writes nothing
 	@tests/scripts/all verify
@@ -98,6 +98,10 @@ pytorch: debug ## the PyTorch guide's trainers through ten evictions each, Light
 katago: debug ## examples/katago through two killed machines; the real scripts with KATAGO=CHECKOUT, else stand-ins (needs micromamba and root)
 	@engine=$$(tests/scripts/conda-package katago 1.16.4) && PATH=$$PATH:$$engine \
 	  tests/scripts/programs/run-torch $(DEBUG) tests/scripts/programs/katago.py $(DEBUG) $(KATAGO)
+
+variants: test-wheel ## examples/variants: Fairy-Stockfish plays giveaway, three-check and shogi, and broken engines forfeit
+	@tests/scripts/packages fairy-stockfish
+	@tests/scripts/programs/run $(TARGET)/test-wheel tests/scripts/programs/variants.py
 
 spot: static ## a Training and long tasks for ten minutes while all machines vanish, then a restore from the store
 	@tests/scripts/packages python3
