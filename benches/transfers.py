@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import argparse
 import functools
+import marshal
 import multiprocessing
 import os
 import random
@@ -163,7 +164,8 @@ def doubling_on(agents: Agents, scale: float, **options: Any) -> Seconds:
 def of_release(programs: str, directory: Path, scale: float) -> Seconds:
     assert ringrift.__file__.startswith(programs)
     os.environ["RINGRIFT_PROGRAMS"] = programs
-    with Agents(directory) as agents:
+    # Its own version of marshal cannot write the code objects of Python 3.14.
+    with mock.patch("ringrift.bundle.MARSHAL_VERSION", marshal.version), Agents(directory) as agents:
         return doubling_on(agents, scale)
 
 
