@@ -8,7 +8,7 @@ use std::process::ExitCode;
 
 use ringrift_client::Client;
 use ringrift_core::id::RunId;
-use ringrift_stats::rating::{Fit, Meeting, Pool, PoolError, Results, Transitivity};
+use ringrift_stats::rating::{FirstMove, Fit, Meeting, Pool, PoolError, Results, Transitivity};
 use ringrift_wire::elo::ELO_MAX;
 use ringrift_wire::elo::EloFit;
 use ringrift_wire::run::{MatchupStatus, Phase, RunKind};
@@ -99,7 +99,10 @@ pub(crate) async fn run(client: &Client, args: Elo, json: bool) -> Result<ExitCo
         return Err(Failure::usage("--anchor names a player twice".to_owned()));
     }
     let pools = pools(meetings)?;
-    let fits = pools.iter().map(|pool| pool.fit(&anchors, true)).collect::<Result<Vec<_>, _>>()?;
+    let fits = pools
+        .iter()
+        .map(|pool| pool.fit(&anchors, FirstMove::Averaged))
+        .collect::<Result<Vec<_>, _>>()?;
     if pools.iter().zip(&fits).any(|(pool, fit)| pool.single_games() > 0 && fit.advantage.is_none())
     {
         output::note("the single games do not show the first-move advantage, so it counts as 0");

@@ -1,5 +1,5 @@
 use ringrift_stats::chance::Chance;
-use ringrift_stats::rating::{Meeting, Pool, PoolError, Results};
+use ringrift_stats::rating::{FirstMove, Meeting, Pool, PoolError, Results};
 
 use crate::history;
 use crate::models::{self, BayesEloSettings};
@@ -25,7 +25,9 @@ fn every_small_pool_has_finite_ratings_or_an_error() {
             )
         };
         for pool in Pool::split((0..5).map(meeting).collect()).unwrap() {
-            let fit = pool.fit(&[], true).unwrap_or_else(|error| panic!("{error}: {pool:?}"));
+            let fit = pool
+                .fit(&[], FirstMove::Averaged)
+                .unwrap_or_else(|error| panic!("{error}: {pool:?}"));
             let mut figures: Vec<f64> =
                 fit.ratings.iter().flat_map(|it| [it.elo, it.error, it.coin_error]).collect();
             figures.extend(fit.transitivity.map(|it| it.p).into_iter().chain(fit.draw_rate));

@@ -5,13 +5,14 @@
 pub mod counted;
 mod covariance;
 mod fit;
+mod gains;
 mod live;
 pub mod newton;
 mod pool;
 #[cfg(test)]
 mod tests;
 
-pub use fit::{Fit, Rating, Transitivity, centre};
+pub use fit::{FirstMove, Fit, Rating, Transitivity, centre};
 pub use live::{Lead, LiveFit};
 pub use pool::{Meeting, PLAYERS_MAX, Pool, PoolError, Results};
 

@@ -6,7 +6,7 @@ use ringrift_ratings::bayeselo::BayesElo;
 use ringrift_ratings::history::{self, DatedGame};
 use ringrift_ratings::models::{self, BayesEloSettings, ORDO_PER_ELO};
 use ringrift_ratings::running::{self, Glicko, Skill, SkillSettings};
-use ringrift_stats::rating::{Pool, PoolError, Results};
+use ringrift_stats::rating::{FirstMove, Pool, PoolError, Results};
 use serde_json::json;
 
 use super::sheet::Sheet;
@@ -35,7 +35,7 @@ pub(super) fn rate(system: System, files: &[PathBuf]) -> Result<Sheet, Failure> 
     };
     match system {
         System::Ordo => fitted(files, |pool| {
-            let mut ratings = pool.fit(&[], true)?.ratings;
+            let mut ratings = pool.fit(&[], FirstMove::Subtracted)?.ratings;
             ratings.sort_by_key(|line| line.player);
             Ok(ratings.iter().map(|line| line.elo * ORDO_PER_ELO).collect())
         }),

@@ -5,7 +5,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::ops::RangeInclusive;
 
-use ringrift_stats::rating::{Meeting, Pool, Results};
+use ringrift_stats::rating::{FirstMove, Meeting, Pool, Results};
 
 use super::league::newest_before;
 use super::{DAY, Stage, Training};
@@ -76,7 +76,7 @@ impl ChampionRatings {
         let inherited = known.iter().map(|(_, [_, error])| *error).fold(0.0, f64::max);
         let pools = Pool::split(meetings.collect()).ok()?;
         let is_linked = |pool: &&Pool| anchors.iter().any(|(at, _)| pool.members().contains(at));
-        let fit = pools.iter().find(is_linked)?.fit(&anchors, false).ok()?;
+        let fit = pools.iter().find(is_linked)?.fit(&anchors, FirstMove::Ignored).ok()?;
         for it in &fit.ratings {
             let player = *players.get(it.player)?;
             let is_anchored = matches.iter().any(|(both, pairs)| {

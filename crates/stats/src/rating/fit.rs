@@ -3,6 +3,9 @@
 //!
 //! Example: A scores 64 % against B, and B scores 64 % against C. The ratings are +100, 0 and -100. If C then beats A, no ratings
 //! explain the three results, and [`Transitivity`] says so.
+//!
+//! A difference of ratings stands for the mean score with both sides, which is what pairs measure. Single games are on that
+//! scale too: the first player expects that score and the gain of the first move. The gains cancel if the sides alternate.
 
 use alloc::collections::BTreeSet;
 use alloc::vec;
@@ -12,7 +15,8 @@ use libm::{fabs, log, sqrt};
 
 use super::ELO_SCALE;
 use super::covariance::{Covariance, SQUARES_MIN, Scatter};
-use super::newton::{Strengths, logistic, maximize};
+use super::gains::{self, ADVANTAGE_MAX};
+use super::newton::{Link, Strengths, logistic, maximize};
 use super::pool::{Meeting, Pool, PoolError, Results, is_open};
 use crate::counts::Counts;
 use crate::normal::{self, Z95};
@@ -22,12 +26,21 @@ use crate::root::crossing;
 /// errors of all these variances together would look like a cycle.
 const OWN_VARIANCE_UNITS_MIN: f64 = 20.0;
 
-/// A larger advantage of the first move, in Elo, comes from results that do not bound it.
-const ADVANTAGE_MAX: f64 = 1_200.0;
 /// Beyond this score, the variance of a meeting depends much on its luck.
 const LOPSIDED: f64 = 0.8;
 /// A pool is said to have a cycle if its results are less likely than this without one.
 const CYCLE_P_MAX: f64 = 0.001;
+
+/// How a fit treats the first move of single games.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum FirstMove {
+    /// It is worth nothing.
+    Ignored,
+    /// Its advantage is fitted, if the games show it. The ratings are on the scale of pairs.
+    Averaged,
+    /// The same on Ordo's scale, which is that of a game without any advantage. Its differences are larger.
+    Subtracted,
+}
 
 /// A player's line of the table.
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -96,25 +109,26 @@ pub(super) struct Solution {
 }
 
 impl Pool {
-    /// Fits the ratings. `anchors` fix the ratings of some players; those of other pools are ignored. With `fits_advantage`, the
-    /// advantage of the first move is fitted too, if the games show it.
+    /// Fits the ratings. `anchors` fix the ratings of some players; those of other pools are ignored.
     ///
     /// # Errors
     /// [`PoolError::Diverges`] if anchors are so far apart that no arithmetic holds their expected scores.
-    pub fn fit(&self, anchors: &[(usize, f64)], fits_advantage: bool) -> Result<Fit, PoolError> {
-        self.solve(anchors, fits_advantage).map(|solution| solution.fit)
+    pub fn fit(&self, anchors: &[(usize, f64)], first_move: FirstMove) -> Result<Fit, PoolError> {
+        self.solve(anchors, first_move).map(|solution| solution.fit)
     }
 
     pub(super) fn solve(
         &self,
         anchors: &[(usize, f64)],
-        fits_advantage: bool,
+        first_move: FirstMove,
     ) -> Result<Solution, PoolError> {
-        let fits_advantage = fits_advantage && self.shows_advantage();
-        match self.solve_once(anchors, fits_advantage) {
+        if first_move == FirstMove::Ignored || !self.shows_advantage() {
+            return self.solve_once(anchors, FirstMove::Ignored);
+        }
+        match self.solve_once(anchors, first_move) {
             // The advantage is as one-sided as a sweep. Without it, the test would take it for a cycle.
-            Err(_) if fits_advantage => {
-                let mut solution = self.solve_once(anchors, false)?;
+            Err(_) => {
+                let mut solution = self.solve_once(anchors, FirstMove::Ignored)?;
                 solution.fit.transitivity = None;
                 Ok(solution)
             }
@@ -125,7 +139,7 @@ impl Pool {
     fn solve_once(
         &self,
         anchors: &[(usize, f64)],
-        fits_advantage: bool,
+        first_move: FirstMove,
     ) -> Result<Solution, PoolError> {
         let players = self.members.len();
         let place = |(player, elo): &(usize, f64)| {
@@ -149,26 +163,33 @@ impl Pool {
             is_free[at] = false;
         }
         unknowns.push(0.0);
-        is_free.push(fits_advantage);
+        is_free.push(first_move != FirstMove::Ignored);
 
-        maximize(&links, &mut unknowns, &is_free, move |at, link, strengths| {
+        maximize(&links, &mut unknowns, &is_free, |at, link, strengths| {
             logistic(totals[at][0], totals[at][1], strengths.odds(link))
         })
         .ok_or(PoolError::Diverges)?;
-        let is_advantage_bounded = fabs(unknowns[players]) * ELO_SCALE < ADVANTAGE_MAX;
+        let mut advantage = unknowns[players];
+        let is_advantage_bounded = fabs(advantage) * ELO_SCALE < ADVANTAGE_MAX;
         if !is_advantage_bounded {
             return Err(PoolError::Diverges);
+        }
+        if first_move == FirstMove::Averaged {
+            advantage =
+                gains::fit(&links, &totals, &mut unknowns, &is_free).ok_or(PoolError::Diverges)?;
         }
         if is_centred {
             centre(&mut unknowns[..players]);
         }
         let strengths = Strengths::new(&unknowns);
-        let scores: Vec<f64> = links.iter().map(|link| strengths.expected(link)).collect();
-        let scatters = self
-            .meetings
-            .iter()
-            .zip(&scores)
-            .map(|(meeting, score)| scatter(&meeting.results, *score));
+        let expected = |link: &Link| {
+            let is_averaged = first_move == FirstMove::Averaged && link.has_advantage;
+            gains::expected(strengths.expected(link), if is_averaged { advantage } else { 0.0 })
+        };
+        let (scores, slopes): (Vec<f64>, Vec<f64>) = links.iter().map(expected).unzip();
+        unknowns[players] = advantage;
+        let scatters =
+            (0..links.len()).map(|at| scatter(&self.meetings[at].results, scores[at], slopes[at]));
         let swept = self.meetings.iter().filter(|meeting| is_open(&tiers, meeting.players));
         let swept =
             swept.map(|meeting| self.better_first(meeting, meeting.results.games_and_points().1));
@@ -179,7 +200,7 @@ impl Pool {
         let covariance = Covariance::new(&links, scatters.clone(), &is_free, is_centred);
         let covariance = covariance.ok_or(PoolError::Diverges)?;
         let ratings = self.table(&records, &unknowns, &covariance, is_centred);
-        let advantage = is_free[players].then(|| unknowns[players] * ELO_SCALE);
+        let advantage = is_free[players].then_some(advantage * ELO_SCALE);
         let fit = Fit { ratings, advantage, draw_rate, sweeps, transitivity };
         Ok(Solution { fit, unknowns, covariance, tiers })
     }
@@ -291,20 +312,21 @@ pub(super) fn above(difference: f64, variance: f64) -> Option<f64> {
     (variance > 0.0).then(|| normal::below(difference / sqrt(variance)))
 }
 
+/// `score` is expected in these results, and grows with the difference of the strengths by `slope`.
 #[inline]
-fn scatter(results: &Results, score: f64) -> Scatter {
-    fn of<const K: usize>(counts: &Counts<K>, score: f64) -> Scatter {
+fn scatter(results: &Results, score: f64, slope: f64) -> Scatter {
+    fn of<const K: usize>(counts: &Counts<K>, score: f64, slope: f64) -> Scatter {
         let weights = counts.weights(0.0);
         let square = |(count, own): (&f64, f64)| count * (own - score) * (own - score);
         Scatter {
             games_per_unit: Counts::<K>::games_per_unit(),
             squares: weights.iter().zip(Counts::<K>::scores()).map(square).sum(),
-            squares_max: weights.iter().sum::<f64>() * score * (1.0 - score),
+            squares_max: weights.iter().sum::<f64>() * slope,
         }
     }
     match results {
-        Results::Games(counts) => of(counts, score),
-        Results::Pairs(counts) => of(counts, score),
+        Results::Games(counts) => of(counts, score, slope),
+        Results::Pairs(counts) => of(counts, score, slope),
     }
 }
 

@@ -9,7 +9,8 @@ use alloc::vec::Vec;
 use libm::exp;
 
 use super::ELO_SCALE;
-use super::fit::{Fit, Solution, above, error};
+use super::fit::{FirstMove, Fit, Solution, above, error};
+use super::gains;
 use super::newton::{Link, logistic};
 use super::pool::{Meeting, Pool, PoolError, is_open};
 use crate::matrix::add;
@@ -46,7 +47,7 @@ impl LiveFit {
     /// As [`Pool::fit`].
     pub fn new(pool: &Pool) -> Result<Self, PoolError> {
         let members = pool.members.clone();
-        let solution = pool.solve(&[], true)?;
+        let solution = pool.solve(&[], FirstMove::Averaged)?;
         let mut live = Self { members, solution, knowledge: 0.0, variances: BTreeMap::new() };
         live.sort();
         Ok(live)
@@ -100,7 +101,12 @@ impl LiveFit {
         let Solution { fit, unknowns, covariance, tiers: _ } = &mut self.solution;
         let link = Meeting { players: both, results }.link();
         let (games, points) = results.games_and_points();
-        let slope = logistic(points, games as f64, exp(link.difference(unknowns)));
+        let odds = exp(Link::new(both, false).difference(unknowns));
+        let advantage = if link.has_advantage { unknowns[unknowns.len() - 1] } else { 0.0 };
+        let mean = odds / (1.0 + odds);
+        let (expected, _slope) = gains::expected(mean, advantage);
+        let gained = games as f64 * (expected - mean);
+        let slope = logistic(points - gained, games as f64, odds);
         let moves: Vec<f64> =
             (0..unknowns.len()).map(|at| covariance.response(at, &link)).collect();
         // A surprise between distant players has little curvature, and still moves them far.
@@ -194,7 +200,7 @@ mod tests {
         let pool = Pool::split(meetings).unwrap().remove(0);
         let live = LiveFit::new(&pool).unwrap();
         let moved = live.anchored(6, 1_500.0).unwrap();
-        let whole = pool.fit(&[(6, 1_500.0)], true).unwrap();
+        let whole = pool.fit(&[(6, 1_500.0)], FirstMove::Averaged).unwrap();
         assert_eq!(moved.ratings.len(), 4);
         for (moved, whole) in moved.ratings.iter().zip(&whole.ratings) {
             assert_eq!(moved.player, whole.player);
@@ -217,7 +223,7 @@ mod tests {
             meetings.push(pairs(players, [0, 0, 1, 0, 9]));
             assert!(live.add(meetings[meetings.len() - 1]));
         }
-        let fit = whole(&meetings).fit(&[], true).unwrap();
+        let fit = whole(&meetings).fit(&[], FirstMove::Averaged).unwrap();
         assert!(fit.ratings[0].player == 7 && fit.ratings[0].elo > 0.2, "{fit:?}");
         for (live, whole) in live.fit().ratings.iter().zip(&fit.ratings) {
             assert_eq!((live.player, live.games), (whole.player, whole.games));

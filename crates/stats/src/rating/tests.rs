@@ -46,7 +46,9 @@ fn intervals_cover_the_truth_and_transitive_pools_pass() {
         let mut inside = 0;
         let mut alarms = 0;
         for seed in 0..POOLS {
-            let fit = pool(ladder(seed, players, reach, count)).fit(&[(0, 0.0)], false).unwrap();
+            let fit = pool(ladder(seed, players, reach, count))
+                .fit(&[(0, 0.0)], FirstMove::Ignored)
+                .unwrap();
             inside += fit
                 .ratings
                 .iter()
@@ -65,10 +67,10 @@ fn a_cycle_is_found_and_named() {
     let mut meetings = ladder(1, 5, 4, 120);
     meetings.retain(|it| it.players != [4, 0]);
     meetings.push(played(&mut Chance::new(2), [4, 0], -40.0, 120));
-    let found = pool(meetings).fit(&[], false).unwrap().transitivity.unwrap();
+    let found = pool(meetings).fit(&[], FirstMove::Ignored).unwrap().transitivity.unwrap();
     assert!(found.p < 1e-6 && found.surprise == [0, 4], "{found:?}");
     let sweeps = (0..3).map(|one| pairs(one, (one + 1) % 3, [0, 0, 0, 0, 10])).collect();
-    assert!(pool(sweeps).fit(&[], false).unwrap().transitivity.unwrap().p < 1e-6);
+    assert!(pool(sweeps).fit(&[], FirstMove::Ignored).unwrap().transitivity.unwrap().p < 1e-6);
 }
 
 #[test]
@@ -78,21 +80,23 @@ fn a_perfect_score_gets_one_virtual_draw_and_a_wide_error() {
         pairs(2, 0, [10, 0, 0, 0, 0]),
         pairs(1, 2, [9, 0, 9, 0, 9]),
     ]);
-    let fit = fit.fit(&[(1, 0.0)], false).unwrap();
+    let fit = fit.fit(&[(1, 0.0)], FirstMove::Ignored).unwrap();
     assert_eq!((fit.ratings[0].elo.round(), fit.sweeps), (763.0, [[0, 1], [0, 2]].into()));
     assert!(fit.ratings[0].error > 400.0, "{:?}", fit.ratings);
 }
 
 #[test]
 fn results_without_any_scatter_still_have_an_error() {
-    let fit = pool(vec![pairs(0, 1, [0, 0, 2, 0, 0])]).fit(&[(0, 0.0)], false).unwrap();
+    let fit =
+        pool(vec![pairs(0, 1, [0, 0, 2, 0, 0])]).fit(&[(0, 0.0)], FirstMove::Ignored).unwrap();
     assert!(fit.ratings[1].error > 400.0, "{fit:?}");
 }
 
 #[test]
 fn anchors_keep_their_ratings() {
-    let fit =
-        pool(ladder(3, 4, 3, 200)).fit(&[(0, 2_800.0), (3, 2_920.0), (9, 0.0)], false).unwrap();
+    let fit = pool(ladder(3, 4, 3, 200))
+        .fit(&[(0, 2_800.0), (3, 2_920.0), (9, 0.0)], FirstMove::Ignored)
+        .unwrap();
     let line =
         |at: usize| (fit.ratings[at].player, fit.ratings[at].elo.round(), fit.ratings[at].error);
     assert_eq!([line(0), line(3)], [(3, 2_920.0, 0.0), (0, 2_800.0, 0.0)]);
@@ -117,13 +121,13 @@ fn players_without_games_between_them_are_separate_pools() {
 #[test]
 fn a_long_line_of_champions_has_the_sum_of_its_steps() {
     let meetings = (1..400).map(|one| pairs(one, one - 1, [0, 0, 50, 0, 50])).collect();
-    let top = pool(meetings).fit(&[(0, 0.0)], false).unwrap().ratings[0];
+    let top = pool(meetings).fit(&[(0, 0.0)], FirstMove::Ignored).unwrap().ratings[0];
     assert!((top.elo - 399.0 * 400.0 * 3_f64.log10()).abs() < 1e-3, "{top:?}");
 }
 
 #[test]
 fn the_advantage_of_the_first_move_is_no_cycle() {
-    let fit = |meetings| pool(meetings).fit(&[], true).unwrap();
+    let fit = |meetings| pool(meetings).fit(&[], FirstMove::Averaged).unwrap();
     let circle = fit((0..3).map(|one| games(one, (one + 1) % 3, [200, 300, 500])).collect());
     assert_eq!((circle.advantage.map(f64::round), circle.transitivity), (Some(108.0), None));
     let line = fit((0..2).map(|one| games(one, one + 1, [200, 300, 500])).collect());
@@ -132,8 +136,94 @@ fn the_advantage_of_the_first_move_is_no_cycle() {
 }
 
 #[test]
+fn games_and_pairs_of_the_same_results_give_the_same_ratings() {
+    // The points of the first player in both games of each pair, and how often.
+    let results = [
+        ([1, 0], vec![([2, 1], 4_060), ([2, 0], 1_740), ([1, 1], 2_940), ([1, 0], 1_260)]),
+        ([2, 1], vec![([2, 2], 30), ([2, 0], 400), ([1, 0], 70), ([0, 0], 9)]),
+        ([2, 0], vec![([2, 2], 50), ([2, 1], 20), ([2, 0], 31)]),
+    ];
+    let fit = |are_games: [bool; 3]| {
+        let mut meetings = Vec::new();
+        for (([one, other], outcomes), are_games) in results.iter().zip(are_games) {
+            let mut paired = [0; 5];
+            let mut single = [[0; 3]; 2];
+            for ([as_first, as_second], count) in outcomes {
+                paired[as_first + as_second] += count;
+                single[0][*as_first] += count;
+                single[1][2 - as_second] += count;
+            }
+            if are_games {
+                meetings.extend([games(*one, *other, single[0]), games(*other, *one, single[1])]);
+            } else {
+                meetings.push(pairs(*one, *other, paired));
+            }
+        }
+        pool(meetings).fit(&[(0, 0.0)], FirstMove::Averaged).unwrap().ratings
+    };
+    for are_games in [[true; 3], [true, false, false], [false, true, true]] {
+        for (mixed, paired) in fit(are_games).iter().zip(fit([false; 3])) {
+            assert!((mixed.elo - paired.elo).abs() < 1e-3, "{mixed:?} {paired:?}");
+        }
+    }
+}
+
+#[test]
+fn games_with_fixed_sides_do_not_move_the_ratings_that_pairs_have_measured() {
+    for elo in [0.0, 100.0, 200.0, 400.0] {
+        let mean = score_of_elo(elo);
+        let (as_first, _slope) = gains::expected(mean, 160.0 / ELO_SCALE);
+        #[expect(clippy::cast_possible_truncation, reason = "a count of games")]
+        let [won_pairs, won_games] = [mean, as_first].map(|score| (1e5 * score).round() as u32);
+        let meetings = vec![
+            pairs(1, 0, [100_000 - won_pairs, 0, 0, 0, won_pairs]),
+            games(1, 0, [100_000 - won_games, 0, won_games]),
+        ];
+        let fit = pool(meetings).fit(&[(0, 0.0)], FirstMove::Averaged).unwrap();
+        let found = fit.ratings.iter().find(|line| line.player == 1).unwrap().elo;
+        let advantage = fit.advantage.unwrap();
+        assert!(
+            (found - elo).abs() < 0.1 && (advantage - 160.0).abs() < 0.1,
+            "{found} {advantage}"
+        );
+    }
+}
+
+#[test]
+fn intervals_cover_the_truth_when_one_player_mostly_moves_first() {
+    const POOLS: u64 = 500;
+    let advantage = 160.0 / ELO_SCALE;
+    let mut inside = 0;
+    let mut alarms = 0;
+    for seed in 0..POOLS {
+        let mut chance = Chance::new(seed);
+        let mut meetings = Vec::new();
+        for (one, other, count) in [(1, 0, 300), (0, 1, 30), (2, 1, 200), (2, 0, 100), (0, 2, 60)] {
+            let mean = score_of_elo(60.0 * (one as f64 - other as f64));
+            let (score, _slope) = gains::expected(mean, advantage);
+            let wins = (0..count).map(|_| u32::from(chance.unit() < score)).sum();
+            meetings.push(games(one, other, [count - wins, 0, wins]));
+        }
+        let fit = pool(meetings).fit(&[(0, 0.0)], FirstMove::Averaged).unwrap();
+        let is_inside = |line: &&Rating| (line.elo - 60.0 * line.player as f64).abs() < line.error;
+        inside += fit.ratings.iter().filter(is_inside).count();
+        alarms += u64::from(fit.transitivity.is_some_and(|test| test.p < 0.05));
+    }
+    let share = inside as f64 / (2.0 * POOLS as f64);
+    assert!((0.93..0.97).contains(&share), "{share}");
+    assert!(alarms <= POOLS * 8 / 100, "{alarms}");
+}
+
+#[test]
 fn a_lucky_lopsided_score_is_no_cycle() {
     let wins = [([0, 1], 15), ([0, 2], 2), ([0, 3], 2), ([1, 2], 15), ([1, 3], 8), ([2, 3], 4)];
     let meetings = wins.map(|([one, other], wins)| games(one, other, [40 - wins, 0, wins]));
-    assert!(!pool(meetings.into()).fit(&[], false).unwrap().transitivity.unwrap().has_cycle());
+    assert!(
+        !pool(meetings.into())
+            .fit(&[], FirstMove::Ignored)
+            .unwrap()
+            .transitivity
+            .unwrap()
+            .has_cycle()
+    );
 }

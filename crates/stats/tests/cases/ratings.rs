@@ -4,7 +4,7 @@ use ringrift_ratings::bayeselo::BayesElo;
 use ringrift_ratings::history::{self, DatedGame};
 use ringrift_ratings::models::{BayesEloSettings, ORDO_PER_ELO, bayeselo, davidson};
 use ringrift_ratings::running::{self, Glicko, Skill, SkillSettings};
-use ringrift_stats::rating::{Meeting, Pool, Rating, Results};
+use ringrift_stats::rating::{FirstMove, Meeting, Pool, Rating, Results};
 use serde_json::{Map, Value, json};
 
 use crate::input::{expect_only, field, number};
@@ -114,7 +114,9 @@ fn pool(input: &Value) -> (Vec<String>, Pool) {
 /// The product has one kind of error, which is held against Ordo's simulated one too.
 fn fit(input: &Value) -> Value {
     let (names, pool) = pool(input);
-    let fit = pool.fit(&[], input["white_advantage"] == "fitted").unwrap();
+    let is_fitted = input["white_advantage"] == "fitted";
+    let first_move = if is_fitted { FirstMove::Subtracted } else { FirstMove::Ignored };
+    let fit = pool.fit(&[], first_move).unwrap();
     let scale = if input["scale"] == "202 points at 76 %" { ORDO_PER_ELO } else { 1.0 };
     let column = |of: fn(&Rating) -> f64| -> Map<String, Value> {
         fit.ratings
