@@ -170,9 +170,13 @@ async fn add_run(client: &Client, run_id: &str, tally: &mut Tally) -> Result<(),
 }
 
 fn export(names: &Names, meetings: &[Meeting], json: bool) -> Result<ExitCode, Failure> {
-    let mut rows = meetings.iter().map(|it| {
-        ResultRow::counted(it.players.map(|player| names.all[player].as_str()), it.results)
-    });
+    let cell = |player: usize| {
+        let name = &names.all[player];
+        if json { name.clone() } else { spreadsheet::guarded(name).into_owned() }
+    };
+    let mut rows = meetings
+        .iter()
+        .map(|meeting| ResultRow::counted(meeting.players.map(cell), meeting.results));
     if json {
         rows.try_for_each(|row| output::json_line(&row))?;
     } else {
@@ -182,10 +186,6 @@ fn export(names: &Names, meetings: &[Meeting], json: bool) -> Result<ExitCode, F
             .map_err(|error| Failure::failed(error.to_string()))?;
         drop(writer);
         output::data(&text);
-        // The names stay exact, since `--file` reads them back.
-        if let Some(name) = names.all.iter().find(|name| spreadsheet::is_formula(name)) {
-            output::note(&format!("a spreadsheet would run the name {name:?} as a formula"));
-        }
     }
     Ok(ExitCode::SUCCESS)
 }

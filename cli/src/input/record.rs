@@ -1,5 +1,7 @@
 //! Files with the results of games: PGN, CSV or JSON lines. The content decides the format.
 
+mod date;
+mod names;
 mod pgn;
 mod row;
 mod tally;
@@ -10,10 +12,11 @@ use std::collections::BTreeSet;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
+pub(crate) use names::Names;
 use ringrift_match::reader::{self, TextFormat};
 use ringrift_stats::rating::Results;
 pub(crate) use row::ResultRow;
-pub(crate) use tally::{Names, Tally};
+pub(crate) use tally::Tally;
 
 use super::{file, table, text};
 use crate::output::Failure;

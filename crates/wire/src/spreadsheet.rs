@@ -20,6 +20,12 @@ pub fn guarded(cell: &str) -> Cow<'_, str> {
     if is_formula(cell) { Cow::Owned(format!("'{cell}")) } else { Cow::Borrowed(cell) }
 }
 
+/// The text of a cell that may have been [`guarded`].
+#[must_use]
+pub fn unguarded(cell: &str) -> &str {
+    cell.strip_prefix('\'').filter(|rest| is_formula(rest)).unwrap_or(cell)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -28,9 +34,10 @@ mod tests {
     fn formulas_become_text_and_numbers_stay() {
         for cell in ["=1+1", "+A1", "-2+3", "@SUM(A1)", "--fast", "\t=1", "\r\n =1", "＝1"] {
             assert_eq!(guarded(cell), format!("'{cell}"));
+            assert_eq!(unguarded(&guarded(cell)), cell);
         }
         for cell in ["", "-", "-3.10", "+1", "-1e-05", "-Infinity", "a=1", "'a", "[-1]"] {
-            assert_eq!(guarded(cell), cell);
+            assert_eq!([&guarded(cell), unguarded(cell)], [cell; 2]);
         }
     }
 }

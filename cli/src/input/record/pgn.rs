@@ -2,14 +2,11 @@
 
 use std::io::BufRead;
 use std::path::Path;
-use std::time::SystemTime;
 
 use ringrift_match::reader::{self, PgnGame};
 
-use super::{Entry, Game, Take};
+use super::{Entry, Game, Take, date};
 use crate::output;
-
-const SECONDS_PER_DAY: u64 = 86_400;
 
 /// Gives the finished games to `take`, and notes those that cannot be rated.
 pub(super) fn read(path: &Path, text: impl BufRead, take: Take<'_>) -> Result<(), String> {
@@ -57,14 +54,7 @@ fn finished(pgn: &PgnGame) -> Result<Option<Game>, String> {
     Ok(Some(Game {
         places: [player("White")?, player("Black")?].into_iter().zip(ranks).collect(),
         has_sides: true,
-        day: pgn.tag("Date").and_then(day),
+        day: pgn.tag("Date").and_then(|text| date::day(text).ok()),
         round: round.map(|it| it.to_string()),
     }))
-}
-
-/// The days from 1970 to a date such as `2026.12.31`.
-pub(super) fn day(date: &str) -> Option<u32> {
-    let moment = humantime::parse_rfc3339(&format!("{}T00:00:00Z", date.replace('.', "-"))).ok()?;
-    u32::try_from(moment.duration_since(SystemTime::UNIX_EPOCH).ok()?.as_secs() / SECONDS_PER_DAY)
-        .ok()
 }

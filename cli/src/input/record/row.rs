@@ -3,8 +3,10 @@
 use std::collections::BTreeSet;
 
 use ringrift_stats::rating::Results;
+use ringrift_wire::spreadsheet;
 use serde::Serialize;
 
+use super::date::{self, NoDay};
 use super::{Entry, Game, Take};
 use crate::input::table::Cells;
 
@@ -53,21 +55,24 @@ impl ResultRow {
             };
             text(name).map(parse).transpose()
         };
-        let date = |it: &str| {
-            let day = it.split(['T', ' ']).next().and_then(super::pgn::day);
-            day.ok_or_else(|| {
-                format!(
-                    "`day` is {it:?}, not a whole number or a date from 1970 on, such as 2026-12-31"
-                )
+        let date = |text: &str| {
+            date::day(text).map_err(|problem| match problem {
+                NoDay::Ambiguous => format!(
+                    "`day` is {text:?}, where day and month may be in either order; write dates such as 2026-12-31"
+                ),
+                NoDay::Invalid => format!(
+                    "`day` is {text:?}, not a whole number or a date from 1970 on, such as 2026-12-31"
+                ),
             })
         };
+        let name = |column: &str| text(column).map(|name| spreadsheet::unguarded(name).to_owned());
         let score = |it: &str| {
             let score = it.replace(',', ".").parse::<f64>().ok();
             score.ok_or_else(|| format!("`score` is {it:?}, not 0, 0.5 or 1"))
         };
         Ok(Self {
-            first: text("first").map(str::to_owned),
-            second: text("second").map(str::to_owned),
+            first: name("first"),
+            second: name("second"),
             score: text("score").map(score).transpose()?,
             finish: text("finish").map(str::to_owned),
             day: count("day").or_else(|_| text("day").map(date).transpose())?,
@@ -82,8 +87,8 @@ impl ResultRow {
         })
     }
 
-    pub(crate) fn counted(names: [&str; 2], results: Results) -> Self {
-        let [first, second] = names.map(|name| Some(name.to_owned()));
+    pub(crate) fn counted(names: [String; 2], results: Results) -> Self {
+        let [first, second] = names.map(Some);
         let ([losses, draws, wins], [ll, ld, level, wd, ww]) = match results {
             Results::Games(counts) => (<[u32; 3]>::from(counts).map(Some), [None; 5]),
             Results::Pairs(counts) => ([None; 3], <[u32; 5]>::from(counts).map(Some)),

@@ -4,54 +4,10 @@ use std::collections::{BTreeMap, HashMap};
 
 use ringrift_stats::rating::{Meeting, Results};
 
-use super::{Entry, Game};
+use super::{Entry, Names};
 
-/// Players of all files together.
-const NAMES_MAX: usize = 1_000_000;
 /// Games that wait for the other game of their pair. With more, the file has no pairs, and they count as single games.
 const WAITING_MAX: usize = 100_000;
-
-/// Numbers players in the order in which they appear.
-#[derive(Debug, Default)]
-pub(crate) struct Names {
-    numbers: HashMap<String, usize>,
-    pub(crate) all: Vec<String>,
-}
-
-/// Spreadsheets and web pages bring no-break spaces, which look like the others.
-fn with_plain_spaces(name: &str) -> String {
-    let is_special = |it: char| it.is_whitespace() && !it.is_ascii();
-    name.trim_matches(is_special).replace(is_special, " ")
-}
-
-impl Names {
-    pub(crate) fn find(&self, name: &str) -> Option<usize> {
-        self.numbers.get(name).or_else(|| self.numbers.get(&with_plain_spaces(name))).copied()
-    }
-
-    pub(crate) fn number(&mut self, name: &str) -> Result<usize, String> {
-        if let Some(known) = self.find(name) {
-            return Ok(known);
-        }
-        if self.all.len() >= NAMES_MAX {
-            return Err(format!("there are more than {NAMES_MAX} players"));
-        }
-        self.numbers.insert(with_plain_spaces(name), self.all.len());
-        self.all.push(with_plain_spaces(name));
-        Ok(self.all.len() - 1)
-    }
-
-    /// The two players of a game, and the half points of the first.
-    pub(crate) fn of_two(&mut self, game: &Game) -> Result<([usize; 2], u8), String> {
-        let [(first, own), (second, other)] = game.places.as_slice() else {
-            return Err("this rating takes games of two players; `ringrift stats rate openskill` takes more".to_owned());
-        };
-        Ok((
-            [self.number(first)?, self.number(second)?],
-            u8::from(own <= other) + u8::from(own < other),
-        ))
-    }
-}
 
 #[derive(Debug, Default)]
 pub(crate) struct Tally {

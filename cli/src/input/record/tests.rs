@@ -80,6 +80,13 @@ fn days_may_be_dates_and_names_may_have_no_break_spaces() {
 }
 
 #[test]
+fn unicode_forms_and_guards_of_a_name_are_one_player_and_cases_are_two() {
+    let text = "first,second,score\nL\u{e9}ko,=b,1\nLe\u{301}ko,'=b,1\nl\u{e9}ko,=b,0";
+    let expected = ["L\u{e9}ko v =b [0, 0, 2]", "l\u{e9}ko v =b [1, 0, 0]"];
+    assert_eq!(counted(text.as_bytes()).unwrap(), expected);
+}
+
+#[test]
 fn a_fault_is_named_with_its_line() {
     for (text, fault) in [
         ("", "it has no finished game"),
