@@ -3,7 +3,7 @@
 use std::fmt;
 
 use cozy_chess::util::{display_san_move, display_uci_move, parse_san_move, parse_uci_move};
-use cozy_chess::{BitBoard, Board, Color, Move, Piece};
+use cozy_chess::{BitBoard, Board, Color, Move, Piece, Rank, Square};
 use ringrift_wire::pair::Ending;
 use ringrift_wire::rules::Variant;
 
@@ -34,6 +34,12 @@ pub struct NoPosition {
     pub problem: String,
 }
 
+impl NoPosition {
+    fn of(text: &str, problem: String) -> Self {
+        Self { text: text.chars().take(POSITION_TEXT_SHOWN).collect(), problem }
+    }
+}
+
 /// The moves of a game, and the position that they lead to.
 #[derive(Debug, Clone, Default)]
 pub struct Game {
@@ -41,9 +47,9 @@ pub struct Game {
     variant: Variant,
     /// Its start position as FEN; `None` for the usual one.
     start: Option<String>,
-    /// Positions since the last move that cannot be taken back, the present one excluded: only
+    /// The keys of the positions since the last move that cannot be taken back, the present one excluded: only
     /// these can repeat.
-    repeatable: Vec<Board>,
+    repeatable: Vec<u64>,
     played: Vec<Played>,
 }
 
@@ -81,30 +87,37 @@ impl Game {
     /// # Errors
     /// The text is no legal position of the variant, or the game is over there.
     pub fn from_fen(text: &str, variant: Variant) -> Result<Self, NoPosition> {
-        let refused = |problem: &str| NoPosition {
-            text: text.chars().take(POSITION_TEXT_SHOWN).collect(),
-            problem: problem.to_owned(),
-        };
-        let board = fen::read(text, variant).map_err(|problem| refused(&problem))?;
-        let game =
-            Self { start: Some(fen::write(&board, variant)), board, variant, ..Self::default() };
+        let game = Self::in_position(text, variant)?;
         match game.ending() {
             None => Ok(game),
-            Some(ending) => Err(refused(&format!("the game is over, by {ending:?}"))),
+            Some(ending) => Err(NoPosition::of(text, format!("the game is over, by {ending:?}"))),
         }
+    }
+
+    /// The same, even if the game is over there.
+    pub(crate) fn in_position(text: &str, variant: Variant) -> Result<Self, NoPosition> {
+        let board = fen::read(text, variant).map_err(|problem| NoPosition::of(text, problem))?;
+        Ok(Self { start: Some(fen::write(&board, variant)), board, variant, ..Self::default() })
     }
 
     /// The position to move in, as the first four fields of its FEN. Equal positions have equal texts.
     #[must_use]
     pub fn position(&self) -> String {
         let fen = self.fen();
-        let fields: Vec<&str> = fen.split(' ').take(4).collect();
-        let text = fields.join(" ");
-        // An en passant square on which no pawn can capture does not make another position.
-        let plain = format!("{} -", fields[..3].join(" "));
-        match Board::from_fen(&format!("{plain} 0 1"), self.variant == Variant::Chess960) {
-            Ok(board) if board.same_position(&self.board) => plain,
-            Ok(_) | Err(_) => text,
+        let mut fields: Vec<&str> = fen.split(' ').take(4).collect();
+        if !can_capture_en_passant(&self.board) {
+            fields[3] = "-";
+        }
+        fields.join(" ")
+    }
+
+    /// A hash that is equal for equal positions. An en passant square on which no pawn can capture does not make another one.
+    #[must_use]
+    pub fn key(&self) -> u64 {
+        if can_capture_en_passant(&self.board) {
+            self.board.hash()
+        } else {
+            self.board.hash_without_ep()
         }
     }
 
@@ -226,7 +239,7 @@ impl Game {
             uci_chess960: legal.to_string(),
             comment: String::new(),
         });
-        let before = self.board.clone();
+        let before = self.key();
         self.board.play_unchecked(legal);
         if self.board.halfmove_clock() == 0 {
             self.repeatable.clear();
@@ -249,7 +262,8 @@ impl Game {
         if self.board.halfmove_clock() >= FIFTY_MOVES_PLIES {
             return Some(Ending::FiftyMoves);
         }
-        let before = self.repeatable.iter().filter(|b| b.same_position(&self.board)).count();
+        let key = self.key();
+        let before = self.repeatable.iter().filter(|earlier| **earlier == key).count();
         (before + 1 >= REPETITIONS_DRAW).then_some(Ending::Repetition)
     }
 
@@ -274,6 +288,14 @@ impl fmt::Display for Game {
         }
         Ok(())
     }
+}
+
+/// `Board::same_position` takes any piece that can reach the square for a capturing pawn.
+fn can_capture_en_passant(board: &Board) -> bool {
+    let Some(file) = board.en_passant() else { return false };
+    let side = board.side_to_move();
+    let target = Square::new(file, Rank::Sixth.relative_to(side));
+    board.generate_moves_for(board.colored_pieces(side, Piece::Pawn), |moves| moves.to.has(target))
 }
 
 /// A move in standard UCI notation.

@@ -1,10 +1,19 @@
 //! Positions as text: FEN and EPD, with castling rights as in X-FEN or Shredder-FEN.
 
-use cozy_chess::{Board, Color, FenParseError, File, Piece, Rank};
+use cozy_chess::{Board, Color, FenParseError, File, Piece, Rank, get_king_moves};
 use ringrift_wire::rules::Variant;
 
 /// Reads a FEN, or a line of EPD.
 pub(super) fn read(text: &str, variant: Variant) -> Result<Board, String> {
+    let board = parse(text, variant)?;
+    // The library accepts this, and panics after one king has taken the other.
+    if get_king_moves(board.king(Color::White)).has(board.king(Color::Black)) {
+        return Err("its kings stand next to each other".to_owned());
+    }
+    Ok(board)
+}
+
+fn parse(text: &str, variant: Variant) -> Result<Board, String> {
     let words = text.split(|it: char| it.is_whitespace() || it == ';');
     let words = Vec::from_iter(words.filter(|word| !word.is_empty()));
     let [pieces, side, castling, en_passant, rest @ ..] = words.as_slice() else {

@@ -117,6 +117,11 @@ fn the_third_time_is_a_draw() {
     // An en passant square without a capture on it makes no difference.
     let no_capture = played(&format!("e2e4 {0} {0}", "g8f6 g1f3 f6g8 f3g1"));
     assert_eq!(no_capture.ending(), Some(Ending::Repetition));
+    let mut beside_bishop = from("6k1/3p1ppp/8/4B3/8/8/8/R3K3 b - - 0 1");
+    for text in "d7d5 a1b1 g8h8 b1a1 h8g8 a1b1 g8h8 b1a1 h8g8".split(' ') {
+        beside_bishop.play(text).unwrap();
+    }
+    assert_eq!(beside_bishop.ending(), Some(Ending::Repetition));
 }
 
 #[test]
@@ -151,6 +156,12 @@ fn counters_are_kept() {
         let game = Game::from_position(&format!("7k/8/8/8/8/8/R7/K7 w - -{tail}")).unwrap();
         assert_eq!(game.fen(), format!("7k/8/8/8/8/8/R7/K7 w - - {counters}"));
     }
+}
+
+#[test]
+fn a_position_in_which_a_king_could_take_the_other_is_refused() {
+    let refused = Game::from_position("8/p7/8/3kK3/8/8/P7/8 w - -").unwrap_err();
+    assert_eq!(refused.problem, "its kings stand next to each other");
 }
 
 #[test]

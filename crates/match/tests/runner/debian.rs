@@ -29,6 +29,20 @@ fn succeeds(command: &mut Command) -> String {
     String::from_utf8(output.stdout).unwrap()
 }
 
+/// Runs a script of `tests` on a file with this text, and returns its output.
+pub(crate) fn with_python_chess(script: &str, text: &str) -> String {
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("input");
+    std::fs::write(&file, text).unwrap();
+    succeeds(
+        Command::new("python3")
+            .args(["-m", "pip", "install", PYTHON_CHESS, "--target"])
+            .arg(directory.path()),
+    );
+    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests").join(script);
+    succeeds(Command::new("python3").args([script, file]).env("PYTHONPATH", directory.path()))
+}
+
 #[test]
 fn engines_play_without_a_fault_and_python_chess_accepts_their_games() {
     let mut specs =
@@ -54,17 +68,7 @@ fn engines_play_without_a_fault_and_python_chess_accepts_their_games() {
             games += &(game.pgn + "\n");
         }
     }
-    let directory = tempfile::tempdir().unwrap();
-    let file = directory.path().join("games.pgn");
-    std::fs::write(&file, games).unwrap();
-    succeeds(
-        Command::new("python3")
-            .args(["-m", "pip", "install", PYTHON_CHESS, "--target"])
-            .arg(directory.path()),
-    );
-    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/check_games.py");
-    let checked =
-        succeeds(Command::new("python3").args([script, file]).env("PYTHONPATH", directory.path()));
+    let checked = with_python_chess("check_games.py", &games);
     assert_eq!(checked.trim(), (2 * specs.len()).to_string());
 }
 

@@ -12,6 +12,7 @@ mod misbehaviour;
 mod orphans;
 mod play;
 mod program;
+mod repetition;
 mod stockfish;
 mod uci;
 mod warm;
