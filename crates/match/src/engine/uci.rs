@@ -15,6 +15,8 @@ use crate::chess::Game;
 const WORDS_SHOWN: usize = 200;
 /// With this option, an engine reads and writes castling as the king's move onto the rook.
 const CHESS960: &str = "UCI_Chess960";
+/// With this option, engines such as Fairy-Stockfish play other games.
+const VARIANT: &str = "UCI_Variant";
 
 /// Whether the engine will be in that mode. Users may set it in standard chess too.
 pub(super) fn is_chess960(options: &EngineOptions, variant: Variant) -> bool {
@@ -27,6 +29,12 @@ pub(super) fn shake_hands(
     options: &EngineOptions,
     variant: Variant,
 ) -> Result<(), Fault> {
+    if let Some(other) = other_game(options, variant) {
+        return Err(pipes.unfit(format!(
+            "the built-in runner judges only chess and --variant chess960, but {VARIANT} is {other:?}. \
+             The runner in examples/variants judges other variants and shogi"
+        )));
+    }
     let announced = await_uciok(pipes)?;
     for command in option::commands(&pipes.name, &announced, options, Announced::set)? {
         pipes.send(&command)?;
@@ -40,6 +48,17 @@ pub(super) fn shake_hands(
         pipes.send(&format!("setoption name {CHESS960} value true"))?;
     }
     synchronise(pipes, pipes.first_patience())
+}
+
+/// The variant that the options choose, if the rules of this one would misjudge it.
+fn other_game(options: &EngineOptions, variant: Variant) -> Option<&str> {
+    let (_, chosen) = options.iter().rfind(|(name, _)| name.eq_ignore_ascii_case(VARIANT))?;
+    let is_judged = match chosen.to_ascii_lowercase().as_str() {
+        "chess" | "normal" | "standard" => true,
+        "chess960" | "fischerandom" => is_chess960(options, variant),
+        _ => false,
+    };
+    if is_judged { None } else { Some(chosen) }
 }
 
 fn await_uciok(pipes: &mut Pipes) -> Result<Vec<Announced>, Fault> {

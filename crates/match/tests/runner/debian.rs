@@ -73,6 +73,17 @@ fn engines_play_without_a_fault_and_python_chess_accepts_their_games() {
 }
 
 #[test]
+fn a_variant_that_the_runner_cannot_judge_is_refused() {
+    let mut spec = against_own("fairy-stockfish", false, &json!({"nodes": 50}));
+    spec["contestants"][0]["options"] = json!({"UCI_Variant": "giveaway"});
+    let refused = &report(&spec).games[0];
+    assert_eq!(refused.score, None);
+    assert_has(refused.detail.as_ref().unwrap(), &["\"giveaway\"", "examples/variants"]);
+    spec["contestants"][0]["options"] = json!({"UCI_Variant": "chess"});
+    assert!(calm(&spec).games[0].score.is_some());
+}
+
+#[test]
 fn ethereal_is_seen_to_ignore_nodes_and_stockfish_names_its_missing_net() {
     let nodes = json!({"nodes": 5_000});
     let warnings = calm(&against_own("ethereal-chess", false, &nodes)).warnings;
