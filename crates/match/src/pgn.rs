@@ -114,32 +114,49 @@ pub fn write(header: &Header<'_>, game: &Game) -> String {
     text.push('\n');
 
     let mut width = 0;
-    write_moves(&mut text, &mut width, game, opening_plies);
-    word(&mut text, &mut width, comment(ending, is_adjudicated));
+    for phrase in moves(game, opening_plies, reason(ending, is_adjudicated)) {
+        word(&mut text, &mut width, &phrase);
+    }
     word(&mut text, &mut width, outcome.as_str());
     text.push('\n');
     text
 }
 
-fn write_moves(text: &mut String, width: &mut usize, game: &Game, opening_plies: usize) {
+/// Each move with its number and its comment. Common readers take a comment only on the line of its move, and only one for
+/// each move, so the last one also has the reason for the end.
+fn moves(game: &Game, opening_plies: usize, reason: &str) -> Vec<String> {
     let start = game.start().unwrap_or_default();
     let number = start.rsplit(' ').next().and_then(|it| it.parse::<usize>().ok()).unwrap_or(1);
     let first = 2 * number + usize::from(start.contains(" b "));
     let bare: usize = game.played().iter().map(|it| it.san.len() + PLY_BYTES).sum();
     let mut room = MOVETEXT_BYTES_MAX.saturating_sub(bare);
+    let mut phrases = Vec::new();
     for (ply, played) in (first..).zip(game.played()) {
-        if ply % 2 == 0 {
-            word(text, width, &format!("{}.", ply / 2));
+        let mut phrase = if ply % 2 == 0 {
+            format!("{}. {}", ply / 2, played.san)
         } else if ply == first {
-            word(text, width, &format!("{number}..."));
-        }
-        word(text, width, &played.san);
+            format!("{number}... {}", played.san)
+        } else {
+            played.san.clone()
+        };
         let comment = if ply - first < opening_plies { "book" } else { played.comment.as_str() };
         room = room.saturating_sub(comment.len() + " {}".len());
+        let mut remarks = Vec::new();
         if !comment.is_empty() && room > 0 {
-            word(text, width, &format!("{{{comment}}}"));
+            remarks.push(comment);
         }
+        if ply - first + 1 == game.plies() {
+            remarks.push(reason);
+        }
+        if !remarks.is_empty() {
+            phrase += &format!(" {{{}}}", remarks.join(", "));
+        }
+        phrases.push(phrase);
     }
+    if phrases.is_empty() {
+        phrases.push(format!("{{{reason}}}"));
+    }
+    phrases
 }
 
 /// The comment on an engine's move: `+0.31/12 0.104s`, or as fastchess writes nodes, `+0.31/12 0.104s, n=81920`.
@@ -152,7 +169,7 @@ pub(crate) fn move_comment(info: &SearchInfo, time: Duration, has_nodes: bool) -
 
 /// A result with its reason: `1-0 {checkmate}`.
 pub(crate) fn result(outcome: Winner, ending: Ending, is_adjudicated: bool) -> String {
-    format!("{} {}", outcome.as_str(), comment(ending, is_adjudicated))
+    format!("{} {{{}}}", outcome.as_str(), reason(ending, is_adjudicated))
 }
 
 fn time_control(limit: Limit) -> String {
@@ -211,21 +228,21 @@ fn termination(ending: Ending) -> &'static str {
     }
 }
 
-fn comment(ending: Ending, is_adjudicated: bool) -> &'static str {
+fn reason(ending: Ending, is_adjudicated: bool) -> &'static str {
     match ending {
-        Ending::Checkmate => "{checkmate}",
-        Ending::Stalemate => "{stalemate}",
-        Ending::Rules if is_adjudicated => "{adjudication}",
-        Ending::Rules => "{resignation}",
-        Ending::Repetition => "{threefold repetition}",
-        Ending::FiftyMoves => "{fifty moves}",
-        Ending::InsufficientMaterial => "{insufficient material}",
-        Ending::PlyLimit => "{ply limit}",
-        Ending::IllegalMove => "{illegal move}",
-        Ending::TimeLoss => "{time loss}",
-        Ending::Crash => "{engine crashed}",
-        Ending::Hang => "{engine hung}",
-        Ending::Infrastructure => "{no score}",
+        Ending::Checkmate => "checkmate",
+        Ending::Stalemate => "stalemate",
+        Ending::Rules if is_adjudicated => "adjudication",
+        Ending::Rules => "resignation",
+        Ending::Repetition => "threefold repetition",
+        Ending::FiftyMoves => "fifty moves",
+        Ending::InsufficientMaterial => "insufficient material",
+        Ending::PlyLimit => "ply limit",
+        Ending::IllegalMove => "illegal move",
+        Ending::TimeLoss => "time loss",
+        Ending::Crash => "engine crashed",
+        Ending::Hang => "engine hung",
+        Ending::Infrastructure => "no score",
     }
 }
 
@@ -282,11 +299,12 @@ mod tests {
     }
 
     #[test]
-    fn long_games_wrap() {
+    fn long_games_wrap_between_moves_and_end_in_one_comment() {
         let mut game = Game::default();
         for _ in 0..40 {
             for text in ["g1f3", "g8f6", "f3g1", "f6g8"] {
                 game.play(text).unwrap();
+                game.annotate("+0.31/12 0.104s".to_owned());
             }
         }
         let header = Header {
@@ -304,7 +322,9 @@ mod tests {
         let text = write(&header, &game);
         assert!(text.lines().all(|line| line.len() <= LINE_WIDTH));
         assert!(text.lines().count() > 20);
-        assert!(text.ends_with("1/2-1/2\n"));
+        assert!(!text.contains("\n{") && !text.contains("} {"), "{text}");
+        let end = "Ng8 {+0.31/12 0.104s, threefold repetition} 1/2-1/2 ";
+        assert!(text.replace('\n', " ").ends_with(end), "{text}");
     }
 
     #[test]

@@ -63,7 +63,9 @@ fn the_stored_format_never_changes() {
 
 #[test]
 fn a_game_is_replayed_to_its_end() {
-    let (moves, positions) = replay("[White \"a\"]\n\n1. f3 e5 2. g4 Qh4# {checkmate} 0-1");
+    let (moves, positions) = replay(
+        "[White \"a\"]\n\n1. f3 e5 2. g4\n{-1.00/1 0.001s} Qh4# {+M1/1 0.001s}\n{checkmate} 0-1",
+    );
     assert_eq!((moves.join(" "), positions.len()), ("f3 e5 g4 Qh4#".to_owned(), 5));
     assert!(positions[0] == START && positions[4].contains("/6Pq/"), "{positions:?}");
 }
