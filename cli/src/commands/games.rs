@@ -3,6 +3,7 @@
 mod cursor;
 mod file;
 
+use std::io::{self, IsTerminal as _};
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -28,6 +29,9 @@ pub(crate) struct GamesFlags {
     /// Print games of Go as an SGF collection.
     #[arg(long)]
     sgf: bool,
+    /// Compress the output with gzip, which makes PGN about four times smaller.
+    #[arg(long)]
+    gzip: bool,
 }
 
 /// Prints the games in the order of the ledger.
@@ -36,7 +40,12 @@ pub(crate) async fn run(
     flags: &GamesFlags,
     json: bool,
 ) -> Result<ExitCode, Failure> {
-    let GamesFlags { run_id, sgf } = flags;
+    let GamesFlags { run_id, sgf, gzip } = flags;
+    if *gzip && io::stdout().is_terminal() {
+        return Err(Failure::usage(format!(
+            "redirect the output of --gzip, as in `> {run_id}.pgn.gz`"
+        )));
+    }
     let notation = match (sgf, json) {
         (true, true) => return Err(Failure::usage("give --sgf or --json, not both".to_owned())),
         (true, false) => Notation::Sgf,
@@ -53,9 +62,12 @@ pub(crate) async fn run(
         output::note(&format!("{run_id} has no games yet"));
     }
     let mut print = |games: &[String]| {
-        output::data(games.concat().as_bytes());
+        let text = games.concat();
+        output::data(&if *gzip { file::compressed(&text) } else { text.into_bytes() });
         Ok(())
     };
+    // Even without games, the output must be a gzip file.
+    print(&[])?;
     GameCursor::new(client, run_id, notation).finish(&mut print).await?;
     Ok(ExitCode::SUCCESS)
 }

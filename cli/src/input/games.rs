@@ -48,7 +48,7 @@ pub(crate) struct GamesWatch {
     #[arg(long)]
     pub(crate) detach: bool,
     /// Append the games to this file as they end: as PGN, or with `--runner` as lines of JSON. Games that
-    /// it already has are skipped.
+    /// it already has are skipped. A name that ends in `.gz` gives gzip.
     #[arg(long, value_name = "FILE", conflicts_with = "detach")]
     pub(crate) pgn: Option<PathBuf>,
     /// The same for games of Go, as an SGF collection.
