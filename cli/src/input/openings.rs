@@ -19,7 +19,7 @@ use crate::output::{self, Failure};
 /// The book from which a run takes its openings. It overrides the run's file.
 #[derive(Debug, Clone, Default, Args)]
 pub(crate) struct Openings {
-    /// Opening book: an EPD or PGN file on this machine, also as gzip or zip, or the address from `ringrift data book`. Each
+    /// Opening book: an EPD or PGN file on this machine or the output of `genfens`, also as gzip or zip, or the address from `ringrift data book`. Each
     /// pair starts from another position of it.
     #[arg(long, value_name = "FILE")]
     openings: Option<PathBuf>,
@@ -97,12 +97,12 @@ pub(crate) fn read(path: &Path, settings: BookSettings) -> Result<PreparedBook, 
     let book = text::open(path)
         .and_then(|source| book::prepare(source, settings))
         .map_err(|cause| file::unreadable(path, &cause))?;
-    if book.duplicates > 0 {
-        output::note(&format!(
-            "skipped {} of {}",
-            output::amount(book.duplicates, "repeated position"),
-            path.display()
-        ));
+    for (count, noun) in
+        [(book.duplicates, "repeated position"), (book.finished, "finished position")]
+    {
+        if count > 0 {
+            output::note(&format!("skipped {} of {}", output::amount(count, noun), path.display()));
+        }
     }
     Ok(book)
 }

@@ -66,7 +66,7 @@ fn entries(path: &Path, source: impl Read, take: Take<'_>) -> Result<(), String>
     };
     reader::for_each_text(source, |format, source| match format {
         TextFormat::Pgn => pgn::read(path, source, take),
-        TextFormat::Epd => Err("it has positions, not games".to_owned()),
+        TextFormat::Epd | TextFormat::Genfens => Err("it has positions, not games".to_owned()),
         TextFormat::Other => {
             let text = text::bounded(source, TABLE_BYTES_MAX)?;
             table::read(path, &text, &row::COLUMNS, &mut |cells| ResultRow::read(cells)?.give(take))

@@ -15,6 +15,9 @@ pub use self::indexed::IndexedBook;
 use crate::chess::Game;
 use crate::reader::{self, PgnGame, TextFormat};
 
+/// One in so many openings may be a finished game, as happens with random moves. With more, the file is no book.
+const OPENINGS_PER_FINISHED_MIN: u64 = 20;
+
 /// How a file is read.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct BookSettings {
@@ -35,6 +38,8 @@ pub struct PreparedBook {
     pub count: u32,
     /// Openings that were left out, since an earlier one reaches the same position.
     pub duplicates: u64,
+    /// Openings that were left out, since the game is over there.
+    pub finished: u64,
     /// Plies of the longest opening.
     pub plies_max: usize,
 }
@@ -42,15 +47,26 @@ pub struct PreparedBook {
 /// Reads a book. PGN gives the moves of each game, and EPD the position of each line.
 ///
 /// # Errors
-/// The first line that gives no position in which a game can begin.
+/// The first line that gives no position, or the first finished game if there are many.
 pub fn prepare(source: impl Read, settings: BookSettings) -> Result<PreparedBook, String> {
     let BookSettings { variant, plies, text_bytes_max } = settings;
     let mut writer = BookWriter::new();
     let mut seen = HashSet::new();
     let mut duplicates = 0;
     let mut plies_max = 0;
-    let mut add = |opening: Game| {
-        if !seen.insert(position_key(&opening)) {
+    let mut finished = 0;
+    let mut first_finished = None;
+    let mut add = |line: usize, opening: Game| {
+        if let Some(ending) = opening.ending() {
+            finished += 1;
+            let remedy = if opening.plies() > 0 { ": take fewer plies of each game" } else { "" };
+            first_finished.get_or_insert_with(|| {
+                format!("line {line}: the game is over ({ending:?}){remedy}")
+            });
+            return Ok(());
+        }
+        // Hashes take a tenth of the memory of texts, and a collision would cost only one opening.
+        if !seen.insert(opening.key()) {
             duplicates += 1;
             return Ok(());
         }
@@ -62,16 +78,22 @@ pub fn prepare(source: impl Read, settings: BookSettings) -> Result<PreparedBook
     reader::for_each_text(source, |format, text| {
         let mut text = Read::take(text, left);
         let read = match format {
-            TextFormat::Epd => reader::for_each_position(&mut text, |line| {
-                add(Game::from_fen(line, variant).map_err(|error| error.to_string())?)
+            TextFormat::Epd | TextFormat::Genfens => {
+                reader::for_each_position(&mut text, format, |line, fen| {
+                    add(
+                        line,
+                        Game::in_position(fen, variant)
+                            .map_err(|error| format!("line {line}: {error}"))?,
+                    )
+                })
+            }
+            TextFormat::Pgn => reader::for_each_game(&mut text, |game| {
+                add(game.line, opening(game, variant, plies)?)
             }),
-            TextFormat::Pgn => {
-                reader::for_each_game(&mut text, |game| add(opening(game, variant, plies)?))
-            }
-            TextFormat::Other => {
-                reader::for_each_game(&mut text, |game| add(opening(game, variant, plies)?))
-                    .map_err(|cause| format!("{cause}; a book must be EPD or PGN"))
-            }
+            TextFormat::Other => reader::for_each_game(&mut text, |game| {
+                add(game.line, opening(game, variant, plies)?)
+            })
+            .map_err(|cause| format!("{cause}; a book must be EPD or PGN")),
         };
         left = text.limit();
         if left == 0 {
@@ -80,17 +102,13 @@ pub fn prepare(source: impl Read, settings: BookSettings) -> Result<PreparedBook
             read
         }
     })?;
-    match writer.finish()? {
-        (_, 0) => Err("it has no position".to_owned()),
-        (bytes, count) => Ok(PreparedBook { bytes, count, duplicates, plies_max }),
+    let (bytes, count) = writer.finish()?;
+    let is_book = u64::from(count) + duplicates + finished >= finished * OPENINGS_PER_FINISHED_MIN;
+    match first_finished {
+        Some(cause) if !is_book => Err(cause),
+        _ if count == 0 => Err("it has no position".to_owned()),
+        _ => Ok(PreparedBook { bytes, count, duplicates, finished, plies_max }),
     }
-}
-
-/// Equal for equal positions. Hashes take a tenth of the memory of texts, and a collision would cost only one opening.
-fn position_key(game: &Game) -> u64 {
-    let board = game.board();
-    let may_capture = board.en_passant().is_some() && !game.position().ends_with('-');
-    if may_capture { board.hash() } else { board.hash_without_ep() }
 }
 
 fn opening(pgn: &PgnGame, variant: Variant, plies: Option<usize>) -> Result<Game, String> {
@@ -101,19 +119,13 @@ fn opening(pgn: &PgnGame, variant: Variant, plies: Option<usize>) -> Result<Game
         }
         game.play_lenient(played).map_err(|error| format!("line {line}: {error}"))?;
     }
-    match game.ending() {
-        None => Ok(game),
-        Some(ending) => Err(format!(
-            "line {}: the game is over ({ending:?}): take fewer plies of each game",
-            pgn.line
-        )),
-    }
+    Ok(game)
 }
 
 fn start_of(pgn: &PgnGame, variant: Variant) -> Result<Game, String> {
     match pgn.tag("FEN") {
         Some(fen) => {
-            Game::from_fen(fen, variant).map_err(|error| format!("line {}: {error}", pgn.line))
+            Game::in_position(fen, variant).map_err(|error| format!("line {}: {error}", pgn.line))
         }
         None => Ok(Game::new(variant)),
     }

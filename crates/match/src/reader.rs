@@ -16,6 +16,9 @@ use self::lines::TextLines;
 /// The format is told from this many bytes. Comments above the first game are far shorter.
 const HEAD_BYTES: u64 = 64 * 1024;
 
+/// OpenBench's `genfens` prints each position behind these words.
+const GENFENS: &str = "info string genfens ";
+
 /// The format of a text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TextFormat {
@@ -23,6 +26,8 @@ pub enum TextFormat {
     Pgn,
     /// One position on each line.
     Epd,
+    /// The output of an engine's `genfens`: positions among other lines.
+    Genfens,
     /// Anything else, such as a table.
     Other,
 }
@@ -41,18 +46,21 @@ pub fn for_each_text(
     })
 }
 
-/// Visits the lines of an EPD text, without blank lines and comments.
+/// Visits the positions of an EPD text or of `genfens`, each with the number of its line.
 ///
 /// # Errors
-/// The first line that is unreadable or that `visit` refuses, with its number.
+/// The first line that is unreadable, or the refusal of `visit`.
 pub fn for_each_position(
     text: impl BufRead,
-    mut visit: impl FnMut(&str) -> Result<(), String>,
+    format: TextFormat,
+    mut visit: impl FnMut(usize, &str) -> Result<(), String>,
 ) -> Result<(), String> {
     let mut lines = TextLines::new(text);
     while let Some((number, line)) = lines.next_line()? {
-        if has_content(line) {
-            visit(line).map_err(|cause| format!("line {number}: {cause}"))?;
+        if let Some(position) = line.strip_prefix(GENFENS) {
+            visit(number, position)?;
+        } else if format == TextFormat::Epd && has_content(line) {
+            visit(number, line)?;
         }
     }
     Ok(())
@@ -70,6 +78,7 @@ fn format_of(head: &[u8]) -> TextFormat {
         match first.matches('/').count() {
             _ if !has_content(line) => {}
             _ if is_json => break,
+            _ if line.starts_with(GENFENS) => return TextFormat::Genfens,
             _ if games::tag(line).is_some() => return TextFormat::Pgn,
             7 if first.chars().all(|it| it == '/' || it.is_ascii_alphanumeric())
                 && !line.starts_with('/') =>

@@ -37,6 +37,21 @@ fn pgn_keeps_its_moves_and_loses_its_transpositions() {
 }
 
 #[test]
+fn the_output_of_genfens_is_a_book_and_a_rare_finished_position_is_skipped() {
+    let lines = Game::default().legal_moves().into_iter().map(|first| {
+        let mut game = Game::default();
+        game.play(&first).unwrap();
+        format!("info string genfens {}\n", game.fen())
+    });
+    let mate = "info string genfens 7k/6Q1/6K1/8/8/8/8/8 b - - 0 9\n";
+    let text = format!("Engine 1.0 by me\n{}{mate}readyok\n", String::from_iter(lines));
+    let book = prepare(text.as_bytes(), BookSettings::default()).unwrap();
+    assert_eq!((book.count, book.finished), (20, 1));
+    let refusal = prepare((text + mate).as_bytes(), BookSettings::default()).unwrap_err();
+    assert_eq!(refusal, "line 22: the game is over (Checkmate)");
+}
+
+#[test]
 fn a_bad_book_is_refused_with_its_line() {
     let settings = BookSettings { text_bytes_max: Some(200), ..BookSettings::default() };
     for (text, expected) in [
