@@ -22,31 +22,28 @@
 //! [`Test::new`].
 
 use alloc::format;
+use alloc::vec::Vec;
 
 use ringrift_stats::{Pentanomial, Status, Test};
 
-use super::pairs::{Step, repeated_games};
+use super::pairs::{GAMES_PER_BREAKDOWN_MIN, Step, mutual_forfeits, repeated_games};
 use crate::run::repeats::RepeatFilter;
 use crate::run::{
-    Advance, Decision, DecisionKind, Faults, GauntletSpec, Run, RunOutcome, Stop, Verdict,
+    Advance, Decision, DecisionKind, GauntletSpec, PlanState, Run, RunOutcome, Stop, Verdict,
 };
 
-/// A baseline may break down or lose on time once, or once in so many games. That gives an equal candidate about 7 Elo.
-const GAMES_PER_BREAKDOWN_MIN: u32 = 50;
+/// Forfeits are also counted after this round. If both sides forfeit alike, a test would otherwise use all its pairs.
+const FORFEITS_ROUND: u32 = 20;
 
 /// The next step of a gauntlet, with at most `items_max` new pairs.
 pub(super) fn step(run: &Run, spec: &GauntletSpec, items_max: usize) -> Advance {
     let mut step = Step::new(run, &spec.play, spec.stop.pairs_max, items_max);
     read_prefixes(&mut step, run, spec);
     end_at_first_rejection(&mut step);
-    if let Some(verdict) = verdict(&step.advance.plan.decided) {
-        let decided = &step.advance.plan.decided;
-        let unearned =
-            if verdict == Verdict::Reject { None } else { broken_baseline(run, spec, decided) };
-        let used =
-            decided.iter().map(|decision| decision.as_ref().map_or(0, |decision| decision.pairs));
-        let unearned = unearned.or_else(|| repeated_games(run, used));
-        return step.end(unearned.unwrap_or(RunOutcome::Verdict(verdict)));
+    let plan = &step.advance.plan;
+    let end = unearned(run, spec, plan).or_else(|| verdict(&plan.decided).map(RunOutcome::Verdict));
+    if let Some(outcome) = end {
+        return step.end(outcome);
     }
     if let Some(outcome) = step.lost_to_machines() {
         return step.end(outcome);
@@ -54,6 +51,34 @@ pub(super) fn step(run: &Run, spec: &GauntletSpec, items_max: usize) -> Advance 
     step.replay_fallen();
     step.fill_windows();
     step.advance
+}
+
+/// The failure of a gauntlet whose games earn no verdict. The same engines would fail so on any machine.
+pub(super) fn unearned(run: &Run, spec: &GauntletSpec, plan: &PlanState) -> Option<RunOutcome> {
+    if let Some(outcome) = mostly_forfeited(run, plan) {
+        return Some(outcome);
+    }
+    let decided = &plan.decided;
+    if verdict(decided)? != Verdict::Reject
+        && let Some(outcome) = broken_baseline(run, spec, decided)
+    {
+        return Some(outcome);
+    }
+    repeated_games(run, decided.iter().flatten().map(|decision| decision.pairs))
+}
+
+/// The failure of a gauntlet in which both sides forfeit most games. It looks only at rounds that all match-ups have completed,
+/// so it does not depend on their speeds.
+fn mostly_forfeited(run: &Run, plan: &PlanState) -> Option<RunOutcome> {
+    [FORFEITS_ROUND, u32::MAX].into_iter().find_map(|round| {
+        let counted = |(matchup, decision): (usize, &Option<Decision>)| match decision {
+            Some(decision) => Some(decision.pairs.min(round)),
+            None => (plan.pairs_tested(matchup)? >= round).then_some(round),
+        };
+        let pairs: Vec<u32> =
+            plan.decided.iter().enumerate().map(counted).collect::<Option<_>>()?;
+        (0..).zip(pairs).find_map(|(matchup, pairs)| mutual_forfeits(run, matchup, pairs))
+    })
 }
 
 /// The failure of a gauntlet whose baseline has broken down so often that wins against it say little about the candidate.
@@ -64,13 +89,12 @@ fn broken_baseline(
 ) -> Option<RunOutcome> {
     spec.baselines.iter().zip(decided).enumerate().find_map(|(matchup, (baseline, decision))| {
         let pairs = decision.as_ref()?.pairs;
-        let [_, Faults { crashes, hangs, illegal_moves, time_losses }] =
-            run.ledger.faults(matchup, pairs);
-        let broken = crashes + hangs + illegal_moves + time_losses;
+        let [_, faults] = run.ledger.faults(matchup, pairs);
+        let broken = faults.total();
         let games = pairs.saturating_mul(2);
-        let (cause, remedy) = match time_losses {
+        let (cause, remedy) = match faults.time_losses {
             0 => ("crashed, hung or played an illegal move", "Repair it"),
-            _ if time_losses == broken => {
+            late if late == broken => {
                 ("lost on time", "Give it more time or a larger --time-margin")
             }
             _ => ("lost on time, crashed, hung or played an illegal move", "Repair it"),

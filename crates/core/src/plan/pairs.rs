@@ -21,6 +21,8 @@ use crate::queue::{process, work_type};
 use crate::run::{Advance, Contestant, Play, Run, RunOutcome, copies, trial};
 use crate::time::Span;
 
+/// An engine may break down or lose on time once, or once in so many games. That gives its opponent about 7 Elo.
+pub(super) const GAMES_PER_BREAKDOWN_MIN: u32 = 50;
 /// Number of windows that a match-up may be ahead of its first missing pair. While that pair is slow, other
 /// pairs use the machines. But the test may end with the next pairs, and then all later ones are wasted.
 const LEAD_WINDOWS_MAX: u32 = 4;
@@ -264,6 +266,22 @@ impl<'a> Step<'a> {
         self.advance.outcome = Some(outcome);
         self.advance
     }
+}
+
+/// The failure of a run if both sides of a match-up forfeit, and that has ended most games of its first pairs.
+pub(super) fn mutual_forfeits(run: &Run, matchup: u16, pairs: u32) -> Option<RunOutcome> {
+    let [first, second] = run.spec.contestants(matchup)?;
+    let [own, other] = run.ledger.faults(matchup.into(), pairs).map(|faults| faults.total());
+    let games = pairs.saturating_mul(2);
+    let is_mutual = own.min(other) > (games / GAMES_PER_BREAKDOWN_MIN).max(1);
+    (is_mutual && own + other > pairs).then(|| RunOutcome::Failed {
+        reason: "PairUnplayable".into(),
+        message: format!(
+            "of {games} games, {} forfeited {own} and {} forfeited {other}, so they decide \
+             nothing. Check that both play by the runner's rules and have enough time{SUBMIT_AGAIN}",
+            first.name, second.name
+        ),
+    })
 }
 
 /// The failure of a run whose own runner has played the same games again and again. They would count as new evidence. `used`

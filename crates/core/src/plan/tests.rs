@@ -243,6 +243,43 @@ fn wins_against_a_baseline_that_crashes_or_forfeits_promote_no_candidate() {
 }
 
 #[test]
+fn no_verdict_comes_from_games_that_both_sides_forfeit() {
+    let outcome = |played, scores: fn(u32) -> [Score; 2]| {
+        let mut run = world::fresh(gauntlet(1, 8, 10, 400));
+        for index in 0..played {
+            let mut pair = world::pair(scores(index));
+            pair.games.iter_mut().for_each(|game| game.ending = Ending::IllegalMove);
+            run.ledger.pairs[0].insert(index, pair);
+        }
+        alloc::format!("{:?}", plan(&run, 8).unwrap().outcome)
+    };
+    let level = |_| [Score::Win, Score::Loss];
+    assert_eq!(outcome(19, level), "None");
+    assert!(outcome(20, level).contains("of 40 games, candidate forfeited 20 and"));
+    let lost = |index| [if index % 5 == 0 { Score::Win } else { Score::Loss }, Score::Loss];
+    assert!(outcome(400, lost).contains("so they decide nothing"));
+    assert_eq!(outcome(400, |_| [Score::Loss; 2]), "Some(Verdict(Reject))");
+}
+
+#[test]
+fn a_tournament_has_no_standings_if_most_of_its_matchups_were_forfeited() {
+    let outcome = |forfeited: usize| {
+        let mut run = world::fresh(tournament(3, 4, 4));
+        for (matchup, index) in (0..3).flat_map(|matchup| (0..4).map(move |index| (matchup, index)))
+        {
+            let mut pair = world::pair([Score::Win, Score::Loss]);
+            if matchup < forfeited {
+                pair.games.iter_mut().for_each(|game| game.ending = Ending::IllegalMove);
+            }
+            run.ledger.pairs[matchup].insert(index, pair);
+        }
+        alloc::format!("{:?}", plan(&run, 8).unwrap().outcome)
+    };
+    assert_eq!(outcome(1), "Some(Standings)");
+    assert!(outcome(2).contains("so they decide nothing"));
+}
+
+#[test]
 fn a_run_may_lose_one_play_in_ten_to_its_machines_however_long_it_is() {
     let finish = |deaths: fn(u16, u32) -> u16| {
         let script = Script { deaths, ..Script::equals(1) };

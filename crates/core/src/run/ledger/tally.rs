@@ -68,6 +68,13 @@ pub struct Faults {
 }
 
 impl Faults {
+    /// The games of all kinds.
+    #[must_use]
+    pub const fn total(&self) -> u32 {
+        let Self { crashes, hangs, illegal_moves, time_losses } = *self;
+        crashes + hangs + illegal_moves + time_losses
+    }
+
     /// Counts a game that the contestant lost.
     fn count(&mut self, lost_by: Ending) {
         match lost_by {
