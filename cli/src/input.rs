@@ -1,6 +1,7 @@
 //! The files and the groups of flags that several commands read.
 
 pub(crate) mod activated;
+pub(crate) mod after;
 pub(crate) mod budget;
 pub(crate) mod command;
 pub(crate) mod contestant;

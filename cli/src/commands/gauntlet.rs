@@ -167,6 +167,7 @@ pub(crate) async fn run(
     let run_id = args.run.run_id.clone().or(id).unwrap_or_else(|| submit::fresh_id("gauntlet"));
     let detach = args.run.watch.detach;
     let again = args.run.again;
+    let after = args.run.awaited.after.clone();
     let expect = args.expect.clone();
     let queue = args.run.queue.clone().or(queue).unwrap_or_else(default_queue);
     let recorder = games::GameRecorder::open(&args.run.watch)?;
@@ -181,7 +182,8 @@ pub(crate) async fn run(
             output::amount(count.into(), "pair")
         ));
     }
-    let submit = Submit { budget, ..Submit::new(run_id.clone(), queue, RunSpec::Gauntlet(spec)) };
+    let submit =
+        Submit { after, budget, ..Submit::new(run_id.clone(), queue, RunSpec::Gauntlet(spec)) };
     let submitted =
         submit::register(client, &submit, again).await.map_err(|it| respelled(it, &spelling))?;
     if detach {

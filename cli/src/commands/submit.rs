@@ -23,6 +23,7 @@ use ringrift_wire::work::{Pending, PendingReason, Resources};
 
 use super::{apply, drain, wait};
 use crate::input::activated::Activated;
+use crate::input::after::{After, note_any_verdict};
 use crate::input::budget::{BudgetFlags, note_if_kept};
 use crate::input::file::{self, RunFile};
 use crate::input::interruption::Interruption;
@@ -57,10 +58,8 @@ pub(crate) struct SubmitFlags {
     /// If a run with this id has finished, delete it and its results and start again.
     #[arg(long, requires = "run_id")]
     pub(crate) again: bool,
-    /// Start when the given run has ended. If it fails, this one fails too. Repeat the flag for
-    /// more runs.
-    #[arg(long, value_name = "RUN")]
-    pub(crate) after: Vec<String>,
+    #[command(flatten)]
+    pub(crate) awaited: After,
     /// Queue of the run's items; it must exist [default: the file's queue, else `default`].
     #[arg(long, env = "RINGRIFT_QUEUE")]
     pub(crate) queue: Option<String>,
@@ -158,8 +157,11 @@ pub(crate) async fn run(
     if job.upload.is_none() {
         args.activated.pass_on(&mut job.env);
     }
-    let submit =
-        Submit { after: args.after, budget, ..Submit::new(run_id, queue, RunSpec::Job(job)) };
+    let submit = Submit {
+        after: args.awaited.after,
+        budget,
+        ..Submit::new(run_id, queue, RunSpec::Job(job))
+    };
     send(client, &submit, args.again, args.wait, json).await
 }
 
@@ -245,11 +247,27 @@ async fn with_flags(
     }
     let queue = args.queue.clone().or(file.queue).unwrap_or_else(default_queue);
     let budget = args.budget.over(file.budget);
-    Ok(Submit { after: args.after.clone(), budget, ..Submit::new(run_id, queue, file.spec) })
+    Ok(Submit {
+        after: args.awaited.after.clone(),
+        budget,
+        ..Submit::new(run_id, queue, file.spec)
+    })
 }
 
 /// Submits a run. With `again`, it replaces an ended run with the same id.
 pub(crate) async fn register(
+    client: &Client,
+    submit: &Submit,
+    again: bool,
+) -> Result<Submitted, Failure> {
+    let submitted = submit_or_replace(client, submit, again).await?;
+    if submitted.status == SubmitOutcome::Accepted {
+        note_any_verdict(client, &submit.run_id, &submit.after).await;
+    }
+    Ok(submitted)
+}
+
+async fn submit_or_replace(
     client: &Client,
     submit: &Submit,
     again: bool,

@@ -42,8 +42,18 @@ pub(crate) async fn run(
     json: bool,
 ) -> Result<ExitCode, Failure> {
     let TournamentRun { mut contestants, pairs, gauntlet, run } = args;
-    let GamesRun { play: flags, options, run_id, again, queue, files, resources, budget, watch } =
-        run;
+    let GamesRun {
+        play: flags,
+        options,
+        run_id,
+        again,
+        awaited,
+        queue,
+        files,
+        resources,
+        budget,
+        watch,
+    } = run;
     let recorder = games::GameRecorder::open(&watch)?;
     contestant::set_options(&options, &mut contestants.iter_mut().collect::<Vec<_>>())?;
     let run_id = run_id.unwrap_or_else(|| submit::fresh_id("tournament"));
@@ -59,6 +69,7 @@ pub(crate) async fn run(
     let spec =
         RunSpec::Tournament(TournamentSpec { contestants, play, pairs, gauntlet, resources });
     let submit = Submit {
+        after: awaited.after,
         budget: budget.over(None),
         ..Submit::new(run_id, queue.unwrap_or_else(default_queue), spec)
     };

@@ -6,6 +6,7 @@ use clap::Args;
 use ringrift_wire::rules::{DrawRule, ResignRule, Variant};
 use ringrift_wire::run::Play;
 
+use super::after::After;
 use super::budget::BudgetFlags;
 use super::game_files::GameFiles;
 use super::game_runner::RunnerFlags;
@@ -28,6 +29,8 @@ pub(crate) struct GamesRun {
     /// If a run with this id has finished, delete it and start again.
     #[arg(long, requires = "run_id")]
     pub(crate) again: bool,
+    #[command(flatten)]
+    pub(crate) awaited: After,
     /// Queue of the run's pairs; it must exist [default: that of a file, else `default`].
     #[arg(long, env = "RINGRIFT_QUEUE")]
     pub(crate) queue: Option<String>,
@@ -68,6 +71,9 @@ pub(crate) struct PlayFlags {
     /// Maximum number of concurrent pairs per match-up [default: 32].
     #[arg(long, value_name = "PAIRS")]
     parallelism: Option<u32>,
+    /// Priority of the pairs, 0 to 100; larger numbers run first. Tests of one queue and priority share the slots [default: 50].
+    #[arg(long)]
+    priority: Option<u8>,
     /// End a game after this number of plies [default: 400, or three for each point of a larger Go board].
     #[arg(long, value_name = "PLIES")]
     plies_max: Option<u16>,
@@ -133,6 +139,7 @@ impl PlayFlags {
         }
         play.players = self.players.or(play.players);
         play.window = self.parallelism.unwrap_or(play.window);
+        play.priority = self.priority.unwrap_or(play.priority);
         play.plies_max = self.plies_max.or(play.plies_max);
         play.reply_timeout_seconds = self.reply_timeout.unwrap_or(play.reply_timeout_seconds);
         play.seed = self.seed.or(play.seed);

@@ -8,6 +8,7 @@ use ringrift_crds::condition::Reason;
 use ringrift_crds::engine::EngineSpec;
 use ringrift_crds::{Engine, Gauntlet, Job, Optimization, Tournament, Training, WorkQueue};
 use ringrift_spec::control::{self, Predecessor, PredecessorKind};
+use ringrift_wire::run::IF_PROMOTED;
 
 use super::cached::{Cached, Reader};
 use super::claim::{Claim, claim_of};
@@ -36,22 +37,22 @@ pub(super) async fn dereference<K: Kind>(
     let namespace = namespace_of(object.meta()).to_owned();
     let kueue_queue = admit(&object.control().queue_name, &namespace, context).await?;
     let mut found = Referenced { kueue_queue, ..Referenced::default() };
-    for Predecessor { kind, name } in after {
-        found.after.extend(match kind {
+    for awaited in after {
+        found.after.extend(match awaited.kind {
             PredecessorKind::Job => {
-                predecessor::<Job>(&namespace, name, K::IS_LOOP, context).await?
+                predecessor::<Job>(&namespace, awaited, K::IS_LOOP, context).await?
             }
             PredecessorKind::Gauntlet => {
-                predecessor::<Gauntlet>(&namespace, name, K::IS_LOOP, context).await?
+                predecessor::<Gauntlet>(&namespace, awaited, K::IS_LOOP, context).await?
             }
             PredecessorKind::Tournament => {
-                predecessor::<Tournament>(&namespace, name, K::IS_LOOP, context).await?
+                predecessor::<Tournament>(&namespace, awaited, K::IS_LOOP, context).await?
             }
             PredecessorKind::Training => {
-                predecessor::<Training>(&namespace, name, K::IS_LOOP, context).await?
+                predecessor::<Training>(&namespace, awaited, K::IS_LOOP, context).await?
             }
             PredecessorKind::Optimization => {
-                predecessor::<Optimization>(&namespace, name, K::IS_LOOP, context).await?
+                predecessor::<Optimization>(&namespace, awaited, K::IS_LOOP, context).await?
             }
         });
     }
@@ -115,7 +116,7 @@ async fn admit(
 /// the two is a loop, the controller waits instead.
 async fn predecessor<K: Kind>(
     namespace: &str,
-    name: &str,
+    Predecessor { kind: _, name, verdict }: &Predecessor,
     is_for_loop: bool,
     context: &Context,
 ) -> Result<Option<String>, StageError> {
@@ -130,13 +131,20 @@ async fn predecessor<K: Kind>(
     let object = in_time(objects.get_opt(name)).await?.ok_or_else(|| waits("does not exist"))?;
     let object = object.0.0.map_err(|_malformed| waits("cannot be read"))?;
     match (status::end_of(&object), claim_of(&object, &context.installation)) {
-        (Some(true), _) => Ok(None),
+        (Some(true), _) => match object.status().and_then(|status| status.verdict.as_deref()) {
+            Some(other) if verdict.is_some() && other != "Promote" => Err(StageError::Fails(
+                Reason::DependencyFailed,
+                format!("the {kind} {name} has the verdict {other}"),
+            )),
+            Some(_) | None => Ok(None),
+        },
         (Some(false), _) => Err(StageError::Fails(
             Reason::DependencyFailed,
             format!("the {kind} {name} has failed"),
         )),
         (None, Claim::Ours(claim)) if claim.submitted && !is_for_loop && !K::IS_LOOP => {
-            Ok(Some(run_id::<K>(object.meta())))
+            let condition = if verdict.is_some() { IF_PROMOTED } else { "" };
+            Ok(Some(run_id::<K>(object.meta()) + condition))
         }
         (None, Claim::Ours(_) | Claim::Free | Claim::Theirs(_)) => Err(waits("is not complete")),
     }

@@ -255,6 +255,7 @@ fn items_of(command: &Command) -> usize {
         | Command::ChangeRun { .. }
         | Command::ReduceCpus { .. }
         | Command::SubmitRunAfter { .. }
+        | Command::SubmitRunAfterTests { .. }
         | Command::ReplaceRun { .. }
         | Command::ChangeNamespace { .. }
         | Command::ChangeUsage(_)

@@ -503,6 +503,8 @@ pub enum Command {
         spec: RunSpec,
         /// As in [`Self::SubmitRunAfter`].
         after: Vec<RunId>,
+        /// As in [`Self::SubmitRunAfterTests`].
+        tests: Vec<RunId>,
     },
     /// Records the UID of a namespace, or decides about the data of a deleted one. Returns [`Reply::Done`].
     ChangeNamespace {
@@ -513,6 +515,22 @@ pub enum Command {
     },
     /// Adds the report of a node to the accounts, or deals with a budget. Returns [`Reply::Done`], also for a repeat.
     ChangeUsage(UsageChange),
+    /// Like [`Self::SubmitRunAfter`], but some of those runs must promote. Returns [`Reply::RunAccepted`].
+    SubmitRunAfterTests {
+        /// Its id.
+        run: RunId,
+        /// The queue that its items go to.
+        queue: QueueName,
+        /// The spec of the run.
+        #[serde(with = "crate::by_name")]
+        spec: RunSpec,
+        /// The program that must learn how the run ends, if there is one.
+        owner: Option<Owner>,
+        /// As in [`Self::SubmitRunAfter`].
+        after: Vec<RunId>,
+        /// The gauntlets among them whose verdict must be a promotion. After any other, this run fails.
+        tests: Vec<RunId>,
+    },
 }
 
 /// The effect of a command on the work in the cluster. Full queues and full disks refuse some classes only.
@@ -574,6 +592,7 @@ impl Command {
             | Self::SubmitRun { .. }
             | Self::SubmitOwnedRun { .. }
             | Self::SubmitRunAfter { .. }
+            | Self::SubmitRunAfterTests { .. }
             | Self::ReplaceRun { .. }
             | Self::ChangeTraining { change: TrainingChange::Start { .. }, .. }
             | Self::ChangeOptimization { change: OptimizationChange::Start { .. }, .. } => CommandClass::Brings,

@@ -61,6 +61,7 @@ pub use usage::{Accounts, IdleTask, booked_name};
 pub use waits::OTHER_TYPES;
 pub use why::{Claimer, Explainer, UNEXAMINED};
 
+use self::runs::Awaited;
 use crate::command::Command as C;
 use crate::command::{Batch, Command, Refusal, Reply};
 use crate::event::Event;
@@ -196,12 +197,19 @@ impl Machine {
             }
             C::LockLeave { name, owner, asker } => self.leave_lock(name, owner, *asker, grants),
             C::LockRelease { name, token } => self.release_lock(name, *token, grants),
-            C::SubmitRun { run, queue, spec } => self.submit_run(run, queue, spec, None, &[]),
+            C::SubmitRun { run, queue, spec } => {
+                self.submit_run(run, queue, spec, None, Awaited::NOTHING)
+            }
             C::SubmitOwnedRun { run, queue, spec, owner } => self.own_run(run, queue, spec, owner),
             C::SubmitRunAfter { run, queue, spec, owner, after } => {
-                self.submit_run(run, queue, spec, owner.as_ref(), after)
+                self.submit_run(run, queue, spec, owner.as_ref(), Awaited { after, tests: &[] })
             }
-            C::ReplaceRun { run, queue, spec, after } => self.replace_run(run, queue, spec, after),
+            C::SubmitRunAfterTests { run, queue, spec, owner, after, tests } => {
+                self.submit_run(run, queue, spec, owner.as_ref(), Awaited { after, tests })
+            }
+            C::ReplaceRun { run, queue, spec, after, tests } => {
+                self.replace_run(run, queue, spec, Awaited { after, tests })
+            }
             C::ChangeRun { run, version, change } => {
                 self.change_run_for_caller(run, *version, *change)
             }

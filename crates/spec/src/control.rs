@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::budget::{Budget, BudgetManifest};
-use crate::manifest::schema::{LABEL, NAME};
+use crate::manifest::schema::{LABEL, NAME, Rule};
 use crate::manifest::{Converted, Target, inside};
 use crate::resources::http;
 use crate::resources::manifest::Resources;
@@ -74,12 +74,23 @@ pub struct Control {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[schemars(!deny_unknown_fields)]
+#[schemars(transform = Rule::new("!has(self.verdict) || self.kind in ['Gauntlet', 'Optimization']").message("only a Gauntlet or an Optimization has a verdict"))]
 pub struct Predecessor {
     /// Its kind.
     pub kind: PredecessorKind,
     /// Its name.
     #[schemars(length(min = 1, max = 253), regex(pattern = NAME))]
     pub name: String,
+    /// With `Promote`, any other verdict of that object makes this one fail. By default any verdict will do.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub verdict: Option<RequiredVerdict>,
+}
+
+/// The verdict that an object must have.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[expect(missing_docs, reason = "a doc comment would split the schema's enum in a oneOf")]
+pub enum RequiredVerdict {
+    Promote,
 }
 
 /// The kinds that are runs.

@@ -6,7 +6,7 @@ use std::fmt;
 pub use ringrift_spec::gauntlet::http::{GauntletSpec, Hypotheses, Model, Stop};
 pub use ringrift_spec::job::http::JobSpec;
 pub use ringrift_spec::play::http::Play;
-pub use ringrift_spec::submit::http::{Execute, RunSpec, Submit, default_queue};
+pub use ringrift_spec::submit::http::{Execute, IF_PROMOTED, RunSpec, Submit, default_queue};
 pub use ringrift_spec::tournament::http::TournamentSpec;
 use ringrift_spec::words;
 use serde::{Deserialize, Serialize};

@@ -181,6 +181,8 @@ pub(super) struct RunRow {
     stopped: Option<Vec<Origin>>,
     /// The runs that it still waits for.
     after: Vec<RunId>,
+    /// The runs that it required to promote.
+    tests: Vec<RunId>,
     /// Time, node and row.
     declines: Vec<(u64, String, usize)>,
     pub(super) author: Option<CallerName>,
@@ -328,12 +330,19 @@ impl Model {
             }
             C::LockLeave { name, owner, asker } => self.leave(name.as_str(), owner, *asker),
             C::LockRelease { name, token } => self.release(name.as_str(), *token),
-            C::SubmitRun { run, queue, spec } => self.submit(run, queue, spec, false, &[]),
-            C::SubmitOwnedRun { run, queue, spec, .. } => self.submit(run, queue, spec, true, &[]),
-            C::SubmitRunAfter { run, queue, spec, owner, after } => {
-                self.submit(run, queue, spec, owner.is_some(), after)
+            C::SubmitRun { run, queue, spec } => self.submit(run, queue, spec, false, [&[], &[]]),
+            C::SubmitOwnedRun { run, queue, spec, .. } => {
+                self.submit(run, queue, spec, true, [&[], &[]])
             }
-            C::ReplaceRun { run, queue, spec, after } => self.replace(run, queue, spec, after),
+            C::SubmitRunAfter { run, queue, spec, owner, after } => {
+                self.submit(run, queue, spec, owner.is_some(), [after, &[]])
+            }
+            C::SubmitRunAfterTests { run, queue, spec, owner, after, tests } => {
+                self.submit(run, queue, spec, owner.is_some(), [after, tests])
+            }
+            C::ReplaceRun { run, queue, spec, after, tests } => {
+                self.replace(run, queue, spec, [after, tests])
+            }
             C::RetryRun { run, .. }
             | C::RetryLost { run, .. }
             | C::RetryFrom { run, .. }

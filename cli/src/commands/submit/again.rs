@@ -2,7 +2,7 @@
 
 use ringrift_client::{Client, ClientError};
 use ringrift_wire::problem::Code;
-use ringrift_wire::run::{Phase, Submit, SubmitOutcome, Submitted};
+use ringrift_wire::run::{IF_PROMOTED, Phase, Submit, SubmitOutcome, Submitted};
 use ringrift_wire::tenancy::Queues;
 
 use super::fresh_id;
@@ -69,8 +69,9 @@ async fn check_queue(client: &Client, name: &str) -> Result<(), Failure> {
 }
 
 async fn check_awaited(client: &Client, submit: &Submit) -> Result<(), Failure> {
-    for id in &submit.after {
-        if *id == submit.run_id {
+    for word in &submit.after {
+        let id = word.strip_suffix(IF_PROMOTED).unwrap_or(word);
+        if id == submit.run_id {
             return Err(Failure::failed(format!(
                 "--after must not name {id}, which this run replaces"
             )));

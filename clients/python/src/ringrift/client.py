@@ -379,6 +379,7 @@ class Client:
         *,
         run_id: Optional[str] = None,
         queue: Optional[str] = None,
+        after: Sequence[str] = (),
         pairs_min: Optional[int] = None,
         pairs_max: Optional[int] = None,
         elo: Optional[Tuple[float, float]] = None,
@@ -412,6 +413,7 @@ class Client:
         The last status of the run has the `verdict`: `promote`, `reject` or `inconclusive`. Options that are not
         given have the agents' defaults.
 
+        - `after`: the ids of runs that must end first. Write `"stc=promote"` for a gauntlet that must promote.
         - `pairs_min`, `pairs_max`: the numbers of pairs of games against each baseline.
         - `elo0`, `elo1`: a candidate that is at most `elo0` better is rejected, and one that is at least `elo1`
           better is promoted. `against` has other values for single baselines, such as `{"old": (-30, 0)}`.
@@ -450,7 +452,7 @@ class Client:
             resources=resources_of(cpu=cpus or cpu, gpus=gpus, memory_mib=memory_mib),
         )
         spec = cast(RunSpec, {"gauntlet": gauntlet})
-        return self._submit(run_id or fresh_id("gauntlet"), queue, spec)
+        return self._submit(run_id or fresh_id("gauntlet"), queue, spec, after=after)
 
     def tournament(
         self,
@@ -459,6 +461,7 @@ class Client:
         pairs: int = 20,
         run_id: Optional[str] = None,
         queue: Optional[str] = None,
+        after: Sequence[str] = (),
         gauntlet: Optional[bool] = None,
         rules: Optional[Rules] = None,
         time_margin_ms: Optional[int] = None,
@@ -497,7 +500,7 @@ class Client:
             resources=resources_of(cpu=cpus or cpu, gpus=gpus, memory_mib=memory_mib),
         )
         spec = cast(RunSpec, {"tournament": tournament})
-        return self._submit(run_id or fresh_id("tournament"), queue, spec)
+        return self._submit(run_id or fresh_id("tournament"), queue, spec, after=after)
 
     def train(
         self,
@@ -558,8 +561,17 @@ class Client:
         digest = None if upload is None else blobs.snapshot(self._agents, upload, setup, words)
         return present(cwd=directory, upload=digest, setup=setup, output=patterns_of(output))
 
-    def _submit(self, run_id: str, queue: Optional[str], spec: RunSpec, budget: Optional[Budget] = None) -> Run:
+    def _submit(
+        self,
+        run_id: str,
+        queue: Optional[str],
+        spec: RunSpec,
+        budget: Optional[Budget] = None,
+        after: Sequence[str] = (),
+    ) -> Run:
         body: Submit = {"run_id": run_id, "queue": queue_of(queue), "spec": spec}
+        if after:
+            body["after"] = [after] if isinstance(after, str) else list(after)
         if budget:
             body["budget"] = budget
         has_table = "each_blobs" in cast(Dict[str, Any], spec).get("job", ())

@@ -19,8 +19,9 @@ use ringrift_node::requests::session::SessionSlot;
 use ringrift_node::requests::{Requests, convert};
 use ringrift_wire::problem::{Code, Problem};
 use ringrift_wire::run::{
-    ChangeRun, DisownQuery, Disowned, LedgerPage, LedgerQuery, OwnedQuery, OwnedRun, OwnedRuns,
-    RunList, RunQuery, RunSpec as WireSpec, RunStatus, RunsQuery, Submit, SubmitOutcome, Submitted,
+    ChangeRun, DisownQuery, Disowned, IF_PROMOTED, LedgerPage, LedgerQuery, OwnedQuery, OwnedRun,
+    OwnedRuns, RunList, RunQuery, RunSpec as WireSpec, RunStatus, RunsQuery, Submit, SubmitOutcome,
+    Submitted,
 };
 use ringrift_wire::usage::Budget;
 
@@ -155,7 +156,7 @@ async fn register_spec(
             return Err(problem.at("cluster_id"));
         }
     }
-    let after = after.iter().map(|id| convert::id("after", id)).collect::<Result<Vec<_>, _>>()?;
+    let (after, tests) = awaited(&after)?;
     let is_training = matches!(spec, WireSpec::Training(_));
     for (field, own_pool) in [("train_pool", &train_pool), ("prepare_pool", &prepare_pool)] {
         if own_pool.is_some() && !is_training {
@@ -188,7 +189,7 @@ async fn register_spec(
                 id,
                 &queue,
                 spec,
-                SubmissionOrigin { owner, after, replacement },
+                SubmissionOrigin { owner, after, tests, replacement },
                 "spec",
             )
             .await;
@@ -200,6 +201,28 @@ async fn register_spec(
     accepted(&requests, run_id, requests.commit(command).await?)
 }
 
+/// The runs that `after` names, and those of them that must promote.
+fn awaited(words: &[String]) -> Result<(Vec<RunId>, Vec<RunId>), Failure> {
+    let mut after = Vec::new();
+    let mut tests = Vec::new();
+    for word in words {
+        let (id, must_promote) = match word.strip_suffix(IF_PROMOTED) {
+            Some(id) => (id, true),
+            None => (word.as_str(), false),
+        };
+        if id.contains('=') {
+            let problem = format!("must be RUN or RUN{IF_PROMOTED}, but is {word:.200?}");
+            return Err(Failure::invalid("after", problem));
+        }
+        let id: RunId = convert::id("after", id)?;
+        if must_promote {
+            tests.push(id.clone());
+        }
+        after.push(id);
+    }
+    Ok((after, tests))
+}
+
 /// The words of a caller about a run, beside its spec.
 #[derive(Debug, Default)]
 struct SubmissionOrigin {
@@ -207,6 +230,8 @@ struct SubmissionOrigin {
     owner: Option<Owner>,
     /// The runs that must end first.
     after: Vec<RunId>,
+    /// Those of them that must promote.
+    tests: Vec<RunId>,
     /// The session of the request, if the run replaces an ended one. Without it, a repeat would replace the new run too.
     replacement: Option<SessionSlot>,
 }
@@ -228,7 +253,7 @@ async fn submit_spec(
     run: RunId,
     queue: &str,
     spec: RunSpec,
-    SubmissionOrigin { owner, after, replacement }: SubmissionOrigin,
+    SubmissionOrigin { owner, after, tests, replacement }: SubmissionOrigin,
     path: &str,
 ) -> Answer<Submitted> {
     let run_id = run.to_string();
@@ -244,7 +269,10 @@ async fn submit_spec(
         })
     };
     let command = match (replacement, owner) {
-        (Some(session), _) => session.wrap(Command::ReplaceRun { run, queue, spec, after }),
+        (Some(session), _) => session.wrap(Command::ReplaceRun { run, queue, spec, after, tests }),
+        (None, owner) if !tests.is_empty() => {
+            Command::SubmitRunAfterTests { run, queue, spec, owner, after, tests }
+        }
         // Older agents know the other two commands only.
         (None, owner) if !after.is_empty() => {
             Command::SubmitRunAfter { run, queue, spec, owner, after }

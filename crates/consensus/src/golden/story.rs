@@ -406,6 +406,7 @@ impl Story {
             queue: queue(),
             spec: job(),
             after: Vec::new(),
+            tests: Vec::new(),
         });
         self.act(Command::CancelRun { run: run.clone() });
         self.act(Command::ForgetRun { run });
@@ -414,11 +415,19 @@ impl Story {
         let later: RunId = "later".parse().unwrap();
         self.act(Command::SubmitRun { run: run.clone(), queue: queue(), spec: job() });
         self.act(Command::SubmitRunAfter {
-            run: later,
+            run: later.clone(),
             queue: queue(),
             spec: gauntlet(),
             owner: None,
             after: vec![run.clone()],
+        });
+        self.act(Command::SubmitRunAfterTests {
+            run: "if-promoted".parse().unwrap(),
+            queue: queue(),
+            spec: job(),
+            owner: None,
+            after: vec![later.clone()],
+            tests: vec![later],
         });
         let change = RunChange { suspended: Some(true), parallelism: Some(2), priority: None };
         self.act(Command::ChangeRun { run, version: None, change });

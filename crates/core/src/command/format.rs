@@ -78,7 +78,10 @@ impl Command {
             Self::SubmitRunAfter { run: _, queue: _, spec, owner: _, after: _ } => {
                 spec.format().max(FORMAT_WITH_TASKS)
             }
-            Self::ReplaceRun { run: _, queue: _, spec, after: _ } => spec.format().max(FORMAT_12),
+            Self::SubmitRunAfterTests { run: _, queue: _, spec, owner: _, after: _, tests: _ }
+            | Self::ReplaceRun { run: _, queue: _, spec, after: _, tests: _ } => {
+                spec.format().max(FORMAT_12)
+            }
             Self::ChangeNamespace {
                 scope: _,
                 change:

@@ -131,6 +131,7 @@ impl Machine {
                 Command::SubmitRun { run, .. }
                 | Command::SubmitOwnedRun { run, .. }
                 | Command::SubmitRunAfter { run, .. }
+                | Command::SubmitRunAfterTests { run, .. }
                 | Command::ReplaceRun { run, .. },
                 _,
             ) if self.parent_of(run).is_some() => Err(format!(
@@ -278,6 +279,7 @@ impl Machine {
             | Command::EnqueueArray { .. }
             | Command::SubmitRun { .. }
             | Command::SubmitRunAfter { .. }
+            | Command::SubmitRunAfterTests { .. }
             | Command::ReplaceRun { .. }
                 if pool::namespace_in(own).is_some() =>
             {
@@ -286,10 +288,11 @@ impl Machine {
             Command::Enqueue(items) => items.iter().all(is_own),
             Command::EnqueueArray { request, count: _ } => is_own(request),
             Command::SubmitRun { queue, .. } => queue == own,
-            Command::SubmitRunAfter { queue, owner: None, after, .. } => {
+            Command::SubmitRunAfter { queue, owner: None, after, .. }
+            | Command::SubmitRunAfterTests { queue, owner: None, after, .. } => {
                 queue == own && after.iter().all(has_run)
             }
-            Command::ReplaceRun { run, queue, spec: _, after } => {
+            Command::ReplaceRun { run, queue, spec: _, after, tests: _ } => {
                 queue == own && has_run(run) && after.iter().all(has_run)
             }
             Command::CancelRun { run }
@@ -384,6 +387,7 @@ fn names_pool(command: &Command) -> bool {
         Command::SubmitRun { spec, .. }
         | Command::SubmitOwnedRun { spec, .. }
         | Command::SubmitRunAfter { spec, .. }
+        | Command::SubmitRunAfterTests { spec, .. }
         | Command::ReplaceRun { spec, .. } => spec.pool().is_some(),
         Command::ChangeTraining { change, .. } => {
             change.spec().is_some_and(|spec| spec.pools().next().is_some())

@@ -206,6 +206,7 @@ fn blobs_from_runner(command: &Command) -> Vec<BlobId> {
         | Command::ChangeRun { .. }
         | Command::ChangeUsage(_)
         | Command::SubmitRunAfter { .. }
+        | Command::SubmitRunAfterTests { .. }
         | Command::StepJob { .. }
         | Command::CancelTask { .. }
         | Command::RecordIncident { .. }

@@ -18,6 +18,7 @@ use alloc::sync::Arc;
 use alloc::vec;
 use alloc::vec::Vec;
 
+pub(super) use self::order::Awaited;
 use super::items::admission::Source;
 use super::{Machine, clip, invalid};
 use crate::command::{FORMAT_10, FORMAT_WITH_TASKS, PairResult, Refusal, Reply, WorkResult};
@@ -43,10 +44,13 @@ impl Machine {
         queue: &QueueName,
         spec: &RunSpec,
         owner: Option<&Owner>,
-        after: &[RunId],
+        awaited: Awaited<'_>,
     ) -> Result<Reply, Refusal> {
         if let Some(known) = self.facts.runs.get(id) {
-            return if known.queue == *queue && self.was_submitted_as(known, spec) {
+            let is_same = known.queue == *queue
+                && self.was_submitted_as(known, spec)
+                && self.requires_promotions(known, awaited.tests);
+            return if is_same {
                 Ok(Reply::RunAccepted { fresh: false })
             } else {
                 Err(Refusal::RunConflict(id.clone()))
@@ -58,7 +62,7 @@ impl Machine {
         if self.is_id_taken(id) {
             return Err(Refusal::RunConflict(id.clone()));
         }
-        let awaited = self.check_new_run(id, queue, spec, after)?;
+        let open = self.check_new_run(id, queue, spec, awaited)?;
         if spec.pool().is_some() && !self.make_room(spec.pool(), spec.bytes()) {
             return Err(Refusal::TooManyRuns(self.facts.runs.len() as u64));
         }
@@ -89,9 +93,7 @@ impl Machine {
         self.index.results.resize(&run, 0, results::bytes_of(&run));
         self.facts.runs.insert(id.clone(), Arc::new(run));
         self.record_code(id);
-        if !awaited.is_empty() {
-            self.facts.awaited_runs.insert(id.clone(), awaited);
-        }
+        self.await_runs(id, open, awaited.tests);
         if let Some(owner) = owner {
             self.facts.owners.insert(id.clone(), owner.clone());
         }
@@ -107,7 +109,7 @@ impl Machine {
         spec: &RunSpec,
         owner: &Owner,
     ) -> Result<Reply, Refusal> {
-        self.submit_run(id, queue, spec, Some(owner), &[])
+        self.submit_run(id, queue, spec, Some(owner), Awaited::NOTHING)
     }
 
     /// Forgets an ended run and registers another under its id. A refusal leaves the old run as it is.
@@ -116,7 +118,7 @@ impl Machine {
         id: &RunId,
         queue: &QueueName,
         spec: &RunSpec,
-        after: &[RunId],
+        awaited: Awaited<'_>,
     ) -> Result<Reply, Refusal> {
         if self.run(id).is_none() {
             return Err(Refusal::UnknownRun(id.clone()));
@@ -128,13 +130,13 @@ impl Machine {
         if spec.pool().is_some() {
             return Err(invalid("pool", "is not for a run that replaces another"));
         }
-        if after.contains(id) {
+        if awaited.after.contains(id) {
             return Err(invalid("after", format!("must not name {id}, which this run replaces")));
         }
-        self.check_new_run(id, queue, spec, after)?;
+        self.check_new_run(id, queue, spec, awaited)?;
         self.forget_run(id)?;
         // The old run has freed its id and its place, so this is accepted.
-        self.submit_run(id, queue, spec, None, after)
+        self.submit_run(id, queue, spec, None, awaited)
     }
 
     /// Checks all of a new run but its id and its room. Returns the runs that it must wait for.
@@ -143,14 +145,14 @@ impl Machine {
         id: &RunId,
         queue: &QueueName,
         spec: &RunSpec,
-        after: &[RunId],
+        awaited: Awaited<'_>,
     ) -> Result<Vec<RunId>, Refusal> {
         check_spec(spec)?;
-        let awaited = self.check_awaited_runs(after)?;
+        let open = self.check_awaited_runs(awaited)?;
         self.use_data(spec.data_words_by(self.placement(Some(id), self.facts.now)))?;
         // A full queue accepts a run; the run's items wait until there is room.
         self.check_room(queue, 0)?;
-        Ok(awaited)
+        Ok(open)
     }
 
     /// Carries out a planner's step, if the run is still as the planner saw it.
@@ -271,7 +273,7 @@ impl Machine {
             if self.active_run(&id).is_ok() {
                 // A cancelled run can be retried, and waits again.
                 if outcome != RunOutcome::Cancelled {
-                    self.facts.awaited_runs.remove(&id);
+                    self.stop_awaiting(&id);
                 }
                 for (follower, outcome) in self.tell_followers(&id, &outcome) {
                     if let Some(run) = self.facts.run_mut(&follower) {
@@ -371,7 +373,7 @@ impl Machine {
             self.facts.pins.remove(id);
             self.facts.stopped_tests.remove(id);
             self.facts.authors.runs.remove(id);
-            self.facts.awaited_runs.remove(id);
+            self.stop_awaiting(id);
         }
         self.remember_past_run(id);
     }

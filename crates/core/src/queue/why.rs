@@ -70,6 +70,8 @@ pub enum Reason {
         run: RunId,
         /// How many more there are.
         others: usize,
+        /// Whether the first is a gauntlet that must promote.
+        must_promote: bool,
     },
     /// Other items have not ended.
     Dependencies {
@@ -309,7 +311,7 @@ impl Reason {
             Self::Prefers(left) | Self::AbsentHolders(left) => vec![("left_ms", left.0)],
             Self::Deadlock(deadlock) => vec![("callers", count(&deadlock.callers))],
             Self::Capped(_, cap) => vec![("max_priority", u64::from(*cap))],
-            Self::AfterRun { run: _, others } | Self::SettingUp { others, .. } => {
+            Self::AfterRun { others, .. } | Self::SettingUp { others, .. } => {
                 vec![("others", count(others))]
             }
             Self::Dependencies { open, first: _ } => vec![("open", count(open))],
@@ -387,7 +389,7 @@ impl Reason {
     #[must_use]
     pub fn about(&self) -> Option<String> {
         match self {
-            Self::Suspended { run } | Self::AfterRun { run, others: _ } => Some(run.to_string()),
+            Self::Suspended { run } | Self::AfterRun { run, .. } => Some(run.to_string()),
             Self::Dependencies { open: _, first } => Some(first.to_string()),
             Self::ArrayFull { array, outstanding: _, limit: _ } => Some(array.to_string()),
             Self::GroupBusy { group, .. } => Some(group.to_string()),
@@ -453,7 +455,9 @@ impl fmt::Display for Reason {
             Self::Prefers(left) => {
                 write!(f, "it waits up to {left} for the node that has its data or its program")
             }
-            Self::AfterRun { run, others } => after_run(f, run, *others),
+            Self::AfterRun { run, others, must_promote } => {
+                after_run(f, run, *others, *must_promote)
+            }
             Self::Dependencies { open, first } => {
                 write!(f, "other items must end first: {open} unfinished, such as {first}")
             }
@@ -590,8 +594,17 @@ fn unhealthy(f: &mut fmt::Formatter<'_>, absence: Absence) -> fmt::Result {
     f.write_str("start those agents again, or raise the priority. A lost node counts for 15 minutes, and a voter until it is removed")
 }
 
-fn after_run(f: &mut fmt::Formatter<'_>, run: &RunId, others: usize) -> fmt::Result {
+fn after_run(
+    f: &mut fmt::Formatter<'_>,
+    run: &RunId,
+    others: usize,
+    must_promote: bool,
+) -> fmt::Result {
     match others {
+        0 if must_promote => write!(f, "it begins if run {run} promotes its candidate"),
+        others if must_promote => {
+            write!(f, "it begins if run {run} promotes its candidate, and after {others} more")
+        }
         0 => write!(f, "it begins when run {run} has ended"),
         others => write!(f, "it begins when run {run} and {others} more have ended"),
     }

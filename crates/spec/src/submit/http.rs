@@ -13,6 +13,9 @@ use crate::resources::http::Resources;
 use crate::tournament::http::TournamentSpec;
 use crate::training::http::TrainingSpec;
 
+/// Behind the id of a gauntlet in [`Submit::after`], this requires its promotion. No id has a `=`.
+pub const IF_PROMOTED: &str = "=promote";
+
 /// Body of `POST /runs`. Submitting the same run under the same id again is harmless.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
@@ -29,7 +32,8 @@ pub struct Submit {
     /// The cluster that must run it. Agents of any other cluster refuse the run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cluster_id: Option<String>,
-    /// Runs that must end first, at most 64. If one of them fails or is cancelled, this run fails.
+    /// Runs that must end first, at most 64. If one of them fails or is cancelled, this run fails. A gauntlet ends well
+    /// with any verdict, unless it is named as in `stc=promote`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub after: Vec<String>,
     /// The pool of pods that runs its items, as namespace and name: `lab:gpu`. Without it, agents run them.

@@ -7,12 +7,15 @@ use ringrift_core::machine::TaskState;
 use ringrift_core::queue::item::{Needs, NewItem, Origin, Payload};
 use ringrift_core::run::change::RunChange;
 use ringrift_core::run::report::RunKind;
-use ringrift_core::run::{Advance, RunOutcome, RunSpec};
+use ringrift_core::run::{Advance, RunOutcome, RunSpec, Verdict};
 
 use super::jobs::Job;
 use super::pairs::{COPY, Games};
 use super::provenance::Record;
 use super::{Answer, By, INVALID, Model, Row, RunRow, Standing};
+
+/// The runs that must end first, and those of them that must promote.
+type Awaited<'a> = [&'a [RunId]; 2];
 
 /// The model has no texts for people.
 pub(super) fn failed(reason: &str) -> RunOutcome {
@@ -20,8 +23,14 @@ pub(super) fn failed(reason: &str) -> RunOutcome {
 }
 
 impl RunRow {
-    fn ended_badly(&self) -> bool {
-        matches!(self.outcome, Some(RunOutcome::Failed { .. } | RunOutcome::Cancelled))
+    /// Whether a run that waits for it, and requires these tests to promote, may still begin.
+    fn may_release(&self, tests: &[RunId]) -> bool {
+        let must_promote = tests.contains(&self.id);
+        match self.outcome {
+            Some(RunOutcome::Failed { .. } | RunOutcome::Cancelled) => false,
+            Some(RunOutcome::Verdict(Verdict::Reject | Verdict::Inconclusive)) => !must_promote,
+            _ => !must_promote || matches!(self.spec, RunSpec::Gauntlet(_)),
+        }
     }
 
     pub(super) fn count_failure(&mut self, origin: Origin) {
@@ -86,8 +95,13 @@ impl Model {
         own.for_each(|row| row.past.logs.clear());
     }
 
-    fn refusal_of_run(&mut self, queue: &str, spec: &RunSpec, after: &[RunId]) -> Option<Answer> {
-        let may_succeed = |id| self.runs.iter().any(|row| &row.id == id && !row.ended_badly());
+    fn refusal_of_run(
+        &mut self,
+        queue: &str,
+        spec: &RunSpec,
+        [after, tests]: Awaited<'_>,
+    ) -> Option<Answer> {
+        let may_succeed = |id| self.runs.iter().any(|row| &row.id == id && row.may_release(tests));
         // The input counts as used even if the run is refused later.
         if !after.iter().all(may_succeed)
             || Job::of(spec).input.is_some_and(|input| !self.data.touch(input, self.now))
@@ -103,12 +117,18 @@ impl Model {
         queue: &QueueName,
         spec: &RunSpec,
         owned: bool,
-        after: &[RunId],
+        awaited @ [after, tests]: Awaited<'_>,
     ) -> Answer {
         let queue = queue.as_str();
         let job = Job::of(spec);
         if let Some(known) = self.runs.iter().find(|row| row.id == *id) {
-            let same = known.spec == *spec && known.queue == queue;
+            let is_unmet = |test: &RunRow| {
+                tests.contains(&test.id)
+                    && !known.tests.contains(&test.id)
+                    && test.outcome != Some(RunOutcome::Verdict(Verdict::Promote))
+            };
+            let adds_condition = known.outcome.is_none() && self.runs.iter().any(is_unmet);
+            let same = known.spec == *spec && known.queue == queue && !adds_condition;
             return if same { Answer::Run(false) } else { Answer::Refused("RunConflict") };
         }
         if self.past_runs.contains(id) {
@@ -117,10 +137,12 @@ impl Model {
         if self.loops.iter().any(|it| it.is(id)) {
             return Answer::Refused("RunConflict");
         }
-        if let Some(refused) = self.refusal_of_run(queue, spec, after) {
+        if let Some(refused) = self.refusal_of_run(queue, spec, awaited) {
             return refused;
         }
         let open = self.runs.iter().filter(|it| after.contains(&it.id) && it.outcome.is_none());
+        let tests =
+            open.clone().map(|run| run.id.clone()).filter(|run| tests.contains(run)).collect();
         let after = open.map(|it| it.id.clone()).collect();
         if self.runs.len() >= self.bounds.runs {
             let told = self.runs.iter().filter(|row| row.outcome.is_some() && !row.owned);
@@ -143,6 +165,7 @@ impl Model {
             record: Record::since(self.now),
             stopped: None,
             after,
+            tests,
             declines: vec![],
             author: None,
             tasks: (0, 0),
@@ -167,7 +190,7 @@ impl Model {
         id: &RunId,
         queue: &QueueName,
         spec: &RunSpec,
-        after: &[RunId],
+        awaited @ [after, _]: Awaited<'_>,
     ) -> Answer {
         if !self.runs.iter().any(|row| row.id == *id) {
             return Answer::Refused("UnknownRun");
@@ -175,11 +198,11 @@ impl Model {
         if after.contains(id) {
             return INVALID;
         }
-        if let Some(refused) = self.refusal_of_run(queue.as_str(), spec, after) {
+        if let Some(refused) = self.refusal_of_run(queue.as_str(), spec, awaited) {
             return refused;
         }
         match self.forget_run(id) {
-            Answer::Done => self.submit(id, queue, spec, false, after),
+            Answer::Done => self.submit(id, queue, spec, false, awaited),
             refused => refused,
         }
     }
@@ -323,6 +346,7 @@ impl Model {
         // A cancelled run waits again if it is retried.
         if outcome != RunOutcome::Cancelled {
             self.runs[at].after.clear();
+            self.runs[at].tests.clear();
         }
         for part in self.rows.iter().filter(|row| row.unfinished()).filter_map(Row::origin) {
             if part.run == id
@@ -333,8 +357,9 @@ impl Model {
         }
         self.end_parts(|part| part.run == id);
         self.tell(Event::RunEnded { run: id.clone(), outcome });
-        if !self.runs[at].ended_badly() {
-            return self.runs.iter_mut().for_each(|run| run.after.retain(|awaited| *awaited != id));
+        let ended = self.runs[at].clone();
+        for run in self.runs.iter_mut().filter(|run| ended.may_release(&run.tests)) {
+            run.after.retain(|awaited| *awaited != id);
         }
         let mut followers = Vec::from_iter(0..self.runs.len());
         followers.retain(|at| self.runs[*at].after.contains(&id));
@@ -342,7 +367,12 @@ impl Model {
         followers.iter().for_each(|at| self.runs[*at].version += 1);
         for at in followers.into_iter().rev() {
             if self.runs[at].outcome.is_none() {
-                self.reached.push("a run that fails with another");
+                let is_rejected = ended.may_release(&[]);
+                self.reached.push(if is_rejected {
+                    "a run that lacks its promotion"
+                } else {
+                    "a run that fails with another"
+                });
                 self.end_run(at, failed("DependencyFailed"));
             }
         }

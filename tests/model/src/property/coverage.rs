@@ -46,7 +46,7 @@ variants! { COMMANDS, command_name, Command:
     SubmitRun SubmitOwnedRun SubmitRunAfter AdvanceRun CancelRun ChangeRun ForgetRun ExtendRun
     RetryRun RetryLost RetryFrom StepJob CancelTask Decline FailDeclinedRun ReduceCpus CopyPair Keep
     PackResults PackGames ChangeData ChangeAccess ChangeRatings ChangeTraining ChangeOptimization
-    InitCluster By Notify RetryWith Provenance ReplaceRun ChangeNamespace ChangeUsage;
+    InitCluster By Notify RetryWith Provenance ReplaceRun ChangeNamespace ChangeUsage SubmitRunAfterTests;
     ExpireNode OpenSession CloseSession Tick ChangeMembers RaiseFormat DisownRun RecordIncident
     ChangeMode SetHealth LockLeave
 }

@@ -309,7 +309,8 @@ impl Dice<'_> {
         else {
             panic!("not a submission")
         };
-        Command::ReplaceRun { run, queue, spec, after }
+        let tests = after.iter().filter(|_| self.one_in(4)).cloned().collect();
+        Command::ReplaceRun { run, queue, spec, after, tests }
     }
 
     fn run(&self) -> Command {

@@ -240,7 +240,9 @@ impl Machine {
         }
         let awaited = self.facts.awaited_runs.get(run)?;
         let first = awaited.first()?.clone();
-        Some(Reason::AfterRun { run: first, others: awaited.len().saturating_sub(1) })
+        let must_promote =
+            self.facts.awaited_tests.get(run).is_some_and(|tests| tests.contains(&first));
+        Some(Reason::AfterRun { run: first, others: awaited.len().saturating_sub(1), must_promote })
     }
 
     /// Items that wait because their run is suspended.

@@ -1,6 +1,7 @@
 //! Runs that a Training or an Optimization submits. A person may take the id of one first, so the time of the submission tells
 //! whose run it is.
 
+use super::Awaited;
 use crate::command::Refusal;
 use crate::id::{Owner, QueueName, RunId};
 use crate::machine::Machine;
@@ -74,7 +75,7 @@ impl Machine {
         self.check_room(queue, 0)?;
         self.use_data(spec.data_words_by(self.placement(Some(run), self.facts.now)))?;
         self.drop_child(run, before);
-        self.submit_run(run, queue, spec, None, &[]).map(|_accepted| self.facts.now)
+        self.submit_run(run, queue, spec, None, Awaited::NOTHING).map(|_accepted| self.facts.now)
     }
 
     /// Cancels and forgets a run, if it is the one of this submission. Its id can be used again.

@@ -1,6 +1,6 @@
 //! The content of a snapshot.
 
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -157,6 +157,9 @@ pub(in crate::machine) struct Facts {
     /// The use of GPUs and CPUs, and its cost. Format 12 added them.
     #[serde(skip)]
     pub(in crate::machine) accounts: Accounts,
+    /// The gauntlets that must promote, for the runs of `awaited_runs` that require it. Format 12 added them.
+    #[serde(skip)]
+    pub(in crate::machine) awaited_tests: BTreeMap<RunId, BTreeSet<RunId>>,
     /// Runs that are no longer kept, or that were disowned before they were submitted, in the order in
     /// which this happened.
     pub(in crate::machine) past_runs: CowMap<u64, RunId>,

@@ -9,8 +9,8 @@
 //! Format 10 adds the reservations of nodes, lapsed claims, the parts and uploads of the catalog, the tasks that were cancelled
 //! on a node, declined runs, pinned files, the history of attempts, the outputs and games of pairs, and extended runs.
 //! Format 11 adds the histories of checkpoints, the safety and grants of blobs, provenance, and stopped tests. Format 12 adds
-//! the times of the cluster's own backups, the blobs that objects name, the UIDs of namespaces, the accounts of usage, and the
-//! tasks whose checkpoints were torn.
+//! the times of the cluster's own backups, the blobs that objects name, the UIDs of namespaces, the accounts of usage, the
+//! tasks whose checkpoints were torn, the promotions that runs wait for, and the time that tests have played.
 
 use alloc::collections::BTreeMap;
 use alloc::sync::Arc;
@@ -122,6 +122,7 @@ pub(in crate::machine) fn write<S: Serializer>(
             &facts.namespaces,
             &facts.accounts,
             &facts.history.torn,
+            &facts.awaited_tests,
         ))?;
     }
     parts.end()
@@ -221,6 +222,7 @@ impl<'de> Visitor<'de> for Parts {
                 facts.namespaces,
                 facts.accounts,
                 facts.history.torn,
+                facts.awaited_tests,
             ) = parts.next_element()?.ok_or_else(|| missing(16))?;
         }
         Arc::make_mut(&mut facts.catalog).rebuild_index();

@@ -8,7 +8,7 @@ use crate::plan::next_command;
 use crate::queue::item::{NewItem, State, Status};
 use crate::queue::why::Reason;
 use crate::run::change::RunChange;
-use crate::run::{RunOutcome, RunSpec};
+use crate::run::{Advance, RunOutcome, RunSpec, Verdict};
 use crate::time::Span;
 
 fn id(name: &str) -> RunId {
@@ -189,7 +189,7 @@ fn a_run_begins_when_those_before_it_have_ended() {
     bench.apply(submit("c", small_job(), &["a", "b", "a"])).expect("submitted");
     bench.plan("c");
     assert_eq!(bench.machine.run_items(&id("c")).outstanding, 0);
-    let reason = Reason::AfterRun { run: id("a"), others: 1 };
+    let reason = Reason::AfterRun { run: id("a"), others: 1, must_promote: false };
     assert_eq!(bench.machine.run_waits(&id("c")), Some(reason));
     bench.finish("a");
     bench.finish("b");
@@ -249,7 +249,7 @@ fn a_retried_run_waits_again_for_those_before_it() {
         bench.apply(Command::RetryRun { run: id("b"), index: None })
     };
     assert_eq!(retry(&mut bench), Ok(Reply::RunRetried { tasks: 4 }));
-    let waits = Reason::AfterRun { run: id("a"), others: 0 };
+    let waits = Reason::AfterRun { run: id("a"), others: 0, must_promote: false };
     assert_eq!(bench.machine.run_waits(&id("b")), Some(waits));
     bench.apply(Command::CancelRun { run: id("b") }).expect("cancelled");
     bench.apply(Command::CancelRun { run: id("a") }).expect("cancelled");
@@ -297,4 +297,39 @@ fn a_waiting_task_learns_when_a_node_should_be_free() {
         "busy: n; a task there should end in about 4 s, perhaps r/1 on n"
     );
     assert_eq!(said(&mut bench, 4_000), "busy: n; r/1 on n ends within 10 min", "it is overdue");
+}
+
+#[test]
+fn a_run_that_requires_a_promotion_fails_after_any_other_verdict() {
+    let after_test = |name: &str, test: &str| Command::SubmitRunAfterTests {
+        run: id(name),
+        queue: QueueName::default(),
+        spec: small_job(),
+        owner: None,
+        after: vec![id(test)],
+        tests: vec![id(test)],
+    };
+    for verdict in [Verdict::Promote, Verdict::Reject, Verdict::Inconclusive] {
+        let mut bench = Bench::with_nodes(&[]);
+        bench.apply(submit("stc", gauntlet(), &[])).unwrap();
+        bench.apply(submit("report", small_job(), &["stc"])).unwrap();
+        bench.apply(after_test("publish", "stc")).unwrap();
+        assert!(bench.apply(after_test("other", "report")).is_err(), "a Job has no verdict");
+        let again = bench.apply(after_test("publish", "stc"));
+        assert_eq!(again, Ok(Reply::RunAccepted { fresh: false }));
+        let stricter = bench.apply(after_test("report", "stc"));
+        assert_eq!(stricter, Err(Refusal::RunConflict(id("report"))));
+        let reason = bench.machine.run_waits(&id("publish")).unwrap();
+        assert_eq!(reason.to_string(), "it begins if run stc promotes its candidate");
+
+        let plan = bench.machine.run(&id("stc")).unwrap().plan.clone();
+        let outcome = Some(RunOutcome::Verdict(verdict));
+        let advance = Advance { plan, enqueue: vec![], fallen_handled: 0, close: vec![], outcome };
+        bench.apply(Command::AdvanceRun { run: id("stc"), version: 0, advance }).unwrap();
+        let is_promoted = verdict == Verdict::Promote;
+        assert_eq!(bench.outcome_of("publish").is_none(), is_promoted);
+        assert_eq!(bench.machine.run_waits(&id("publish")), None);
+        assert_eq!(bench.outcome_of("report"), None);
+        assert_eq!(bench.apply(after_test("late", "stc")).is_ok(), is_promoted);
+    }
 }

@@ -10,7 +10,7 @@ use crate::queue::pool;
 use crate::run::{RunOutcome, RunSpec};
 
 fn replace(queue: &str, spec: RunSpec, after: Vec<RunId>) -> Command {
-    Command::ReplaceRun { run: id(), queue: queue.parse().unwrap(), spec, after }
+    Command::ReplaceRun { run: id(), queue: queue.parse().unwrap(), spec, after, tests: Vec::new() }
 }
 
 #[test]
