@@ -23,6 +23,7 @@ mod provenance;
 mod reservations;
 mod runs;
 mod sessions;
+mod sharing;
 mod stops;
 mod tenants;
 mod usage;
@@ -230,6 +231,8 @@ pub(super) struct Model {
     pub(super) reinstated: u32,
     /// Node and item, and since when.
     reserved: BTreeMap<(String, u64), u64>,
+    /// By queue and priority.
+    playing_times: BTreeMap<(String, u8), sharing::Times>,
     /// Work type and milliseconds of each first claim.
     pub(super) waits: Vec<(String, u64)>,
     grants: u32,
@@ -478,6 +481,7 @@ impl Model {
             refused => return refused,
         };
         self.rows[at].standing = standing;
+        self.count_playing_time(at);
         self.begin(at);
         self.rows[at].standing = Standing::Done { token, then: added.clone() };
         // The follow-up items were added after the completion, so they never waited for it.

@@ -288,6 +288,7 @@ impl Machine {
 
     fn end_one_run(&mut self, id: &RunId, outcome: RunOutcome) {
         self.facts.declines.remove(id);
+        self.facts.playing_times.forget(id);
         let outstanding = self.index.runs.get(id).map(|of_run| of_run.outstanding.clone());
         for (_, item) in outstanding.unwrap_or_default() {
             self.keep_cancelled_task(item);
@@ -404,6 +405,7 @@ impl Machine {
         let Some(origin) = self.origin_in_active_run(id) else {
             return;
         };
+        self.count_playing_time(id, lease);
         if !self.accept_files(&origin, &lease.node, result) {
             return;
         }

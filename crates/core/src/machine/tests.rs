@@ -24,6 +24,7 @@ mod pools;
 mod reservations;
 mod runs;
 mod sessions;
+mod sharing;
 mod stops;
 mod tasks;
 mod tenants;

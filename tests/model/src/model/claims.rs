@@ -94,7 +94,35 @@ impl Model {
                     && self.may_start(row, node)
                     && !walk.is_over(row)
             });
-            let (at, row) = candidates.min_by_key(|(_, row)| self.rank(row, walk, 0))?;
+            let candidates: Vec<(usize, &Row)> = candidates.collect();
+            let rank = |&(at, _): &(usize, &Row)| self.rank(&self.rows[at], walk, 0);
+            let is_outranked = |row: &Row| {
+                let turn = |pair| (self.served(pair, 0), self.rank(pair, walk, 0));
+                candidates.iter().any(|(_, other)| {
+                    self.are_rivals(row, other) && !walk.is_own(other) && turn(other) < turn(row)
+                })
+            };
+            let in_line =
+                candidates.iter().filter(|(_, row)| walk.is_own(row) || !is_outranked(row));
+            let (mut at, mut row) = in_line.copied().min_by_key(rank)?;
+            let (oldest_at, oldest) = candidates.iter().copied().min_by_key(rank)?;
+            let reserved = candidates
+                .iter()
+                .filter(|(_, other)| walk.is_own(other) && self.are_rivals(row, other));
+            if let Some(reserved) =
+                reserved.copied().min_by_key(rank).filter(|(other, _)| *other != at)
+            {
+                (at, row) = reserved;
+                walk.reached.push("a reserved pair before an older one");
+            } else if oldest_at != at {
+                walk.reached.push(if !self.are_rivals(row, oldest) {
+                    "an item before an older pair"
+                } else if self.held_by_test(row) == self.held_by_test(oldest) {
+                    "a turn that the playing time decides"
+                } else {
+                    "a turn that the held pairs decide"
+                });
+            }
             match self.room_on(node, &walk.used(self), &row.request.needs.demand) {
                 Some(room) if room == Room::default() || !walk.reserve_before(self, row) => {
                     return Some((at, room));

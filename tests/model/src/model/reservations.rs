@@ -36,18 +36,32 @@ pub(super) struct Walk {
     kept: Vec<(u64, Demand, Room)>,
     /// The other rows that did not fit, and whether their line has had the one try to reserve the node that format 10 allows.
     passed: Vec<(Row, bool)>,
-}
-
-fn same_line(one: &Row, other: &Row) -> bool {
-    let one = &one.request;
-    let other = &other.request;
-    (&one.queue, &one.work_type, &one.needs, one.priority)
-        == (&other.queue, &other.work_type, &other.needs, other.priority)
+    /// Whether the pairs of each run have a line of their own.
+    splits_pairs: bool,
+    /// The rare rules that have applied.
+    pub(super) reached: Vec<&'static str>,
 }
 
 impl Walk {
+    fn same_line(&self, one: &Row, other: &Row) -> bool {
+        let run = |row: &Row| {
+            let is_split = self.splits_pairs && row.request.work_type == "pair";
+            row.origin().filter(|_| is_split).map(|part| part.run)
+        };
+        let is_same_run = run(one) == run(other);
+        let one = &one.request;
+        let other = &other.request;
+        is_same_run
+            && (&one.queue, &one.work_type, &one.needs, one.priority)
+                == (&other.queue, &other.work_type, &other.needs, other.priority)
+    }
+
     pub(super) fn new(model: &Model, claim: &Claim, reserves: bool) -> Self {
-        let mut walk = Self { node: claim.node.to_string(), ..Self::default() };
+        let mut walk = Self {
+            node: claim.node.to_string(),
+            splits_pairs: model.format >= 12,
+            ..Self::default()
+        };
         if !reserves || model.format < 10 {
             return walk;
         }
@@ -58,7 +72,9 @@ impl Walk {
             }
             let nodes: Vec<_> = reservations.iter().filter(|(_, id)| *id == row.id).collect();
             if nodes.iter().any(|(node, _)| *node == walk.node) {
-                walk.own.push(row.id);
+                if !model.is_kept_from(row, &walk.node) {
+                    walk.own.push(row.id);
+                }
                 continue;
             }
             let is_recent = nodes.iter().any(|key| model.now - model.reserved[*key] < 300_000);
@@ -82,7 +98,7 @@ impl Walk {
         if self.is_own(row) {
             self.kept.iter().any(|(id, _, _)| *id == row.id)
         } else {
-            self.passed.iter().any(|(other, _)| same_line(row, other))
+            self.passed.iter().any(|(other, _)| self.same_line(row, other))
         }
     }
 
@@ -117,12 +133,16 @@ impl Walk {
             let line = self
                 .queued
                 .iter()
-                .filter(|it| same_line(&it.row, &first) && place(&it.row) >= place(&first));
+                .filter(|it| self.same_line(&it.row, &first) && place(&it.row) >= place(&first));
             let mut earlier = (0..32_u64).zip(line).take_while(|(ahead, it)| {
                 let more = if first.request.queue == next.request.queue { 0 } else { *ahead };
-                it.may_start
-                    && model.has_room(&it.row, ahead + 1)
-                    && model.rank(&it.row, self, more) < model.rank(next, self, 0)
+                let ranks = [model.rank(&it.row, self, more), model.rank(next, self, 0)];
+                let is_earlier = if model.are_rivals(&it.row, next) && !self.is_own(next) {
+                    (model.served(&it.row, *ahead), ranks[0]) < (model.served(next, 0), ranks[1])
+                } else {
+                    ranks[0] < ranks[1]
+                };
+                it.may_start && model.has_room(&it.row, ahead + 1) && is_earlier
             });
             let found = earlier.find(|(_, it)| !it.has_enough_nodes).map(|(_, it)| it.row.clone());
             if let Some(row) = found {
@@ -135,6 +155,7 @@ impl Walk {
     }
 
     pub(super) fn end(self, model: &mut Model, got_work: bool) {
+        model.reached.extend(&self.reached);
         for id in &self.own {
             model.reserved.entry((self.node.clone(), *id)).or_insert(model.now);
         }

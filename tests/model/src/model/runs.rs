@@ -343,6 +343,7 @@ impl Model {
         self.runs[at].suspended = false;
         let id = self.runs[at].id.clone();
         self.runs[at].declines.clear();
+        self.forget_playing_time(&id);
         // A cancelled run waits again if it is retried.
         if outcome != RunOutcome::Cancelled {
             self.runs[at].after.clear();

@@ -13,6 +13,8 @@ pub(crate) struct Stop {
     pub(super) token: Token,
     pub(super) room: Room,
     pub(super) group: Option<(String, String)>,
+    /// The accounts begin with the claims that are held when the format rises to 12.
+    pub(super) is_booked: bool,
 }
 
 impl Model {
@@ -28,6 +30,7 @@ impl Model {
                 node: node.clone(),
                 token: *token,
                 room: room.clone(),
+                is_booked: self.format >= 12,
                 group: row.group().map(|(queue, group)| (queue.to_owned(), group.to_owned())),
             });
         }

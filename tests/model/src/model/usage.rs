@@ -78,7 +78,8 @@ impl Model {
             Standing::Held { deadline, room, .. } => Some((row.id, room.clone(), *deadline)),
             _ => None,
         });
-        let stopping = self.stops.iter().map(|stop| (stop.id, stop.room.clone(), stop.until));
+        let stopping = self.stops.iter().filter(|stop| stop.is_booked);
+        let stopping = stopping.map(|stop| (stop.id, stop.room.clone(), stop.until));
         held.chain(stopping).collect()
     }
 

@@ -85,6 +85,11 @@ const RARE: &[&str] = &[
     "a cancelled twin",
     "a reopened gauntlet",
     "a run that fails with another",
+    "a run that lacks its promotion",
+    "a turn that the held pairs decide",
+    "a turn that the playing time decides",
+    "a reserved pair before an older one",
+    "an item before an older pair",
     "the idle GPU of a trainer",
     "a namespace with runs that is set aside",
     "a hand-over of runs",
@@ -186,12 +191,15 @@ fn every_command_does_what_the_model_says() {
         1 => drawn(&[(Access, 4), (Notify, 3), (Ratings, 1)], 86_400_000),
         1 => drawn(&[(Training, 3), (Optimization, 2), (Cluster, 2), (Run, 1), (Usage, 1)], 600_000),
     ];
-    let played = runner(11, 1_600).run(&histories, |it| play_drawn(&it, false).map(count));
-    if let Err(TestError::Fail(_, smallest)) = &played {
-        // Seeds tell a reader nothing.
-        play_drawn(smallest, true).expect("the machine and the model agree");
+    let tests = drawn(&[(Tests, 12), (Claim, 1), (Holder, 1)], 600_000);
+    for (histories, cases) in [(histories.boxed(), 1_600), (tests.boxed(), 800)] {
+        let played = runner(11, cases).run(&histories, |it| play_drawn(&it, false).map(count));
+        if let Err(TestError::Fail(_, smallest)) = &played {
+            // Seeds tell a reader nothing.
+            play_drawn(smallest, true).expect("the machine and the model agree");
+        }
+        played.expect("the machine and the model agree");
     }
-    played.expect("the machine and the model agree");
     let older = prop_oneof![9 => history(), 1 => lock_history()];
     runner(12, 400).run(&older, |it| play(&it, None).map(count)).expect("they agree");
     let seen = seen.into_inner();

@@ -1,9 +1,10 @@
 //! Commands of formats 10 to 12, drawn to suit the state: blind ones would nearly all be refused.
 //!
-//! All commands of an entry are drawn before it is applied, so some are stale. Only the Jobs of [`Topic::Usage`] get resources.
+//! All commands of an entry are drawn before it is applied, so some are stale. Only the runs of [`Topic::Usage`] and [`Topic::Tests`] get resources.
 
 mod cluster;
 mod namespaces;
+mod tests_in_line;
 mod usage;
 
 use std::cell::Cell;
@@ -66,6 +67,7 @@ impl Pairing {
             Topic::Retry => dice.retry(),
             Topic::Provenance => Command::Provenance(dice.provenance()),
             Topic::Pairs => dice.pairs(),
+            Topic::Tests => dice.tests_in_line(),
             Topic::Cluster => dice.cluster(),
             Topic::Access => Command::ChangeAccess(dice.access()),
             Topic::Notify => Command::Notify(dice.notify()),

@@ -144,6 +144,7 @@ pub(super) enum Topic {
     Job,
     Retry,
     Pairs,
+    Tests,
     Provenance,
     Cluster,
     Access,

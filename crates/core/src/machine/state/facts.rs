@@ -19,6 +19,7 @@ use crate::machine::callers::Authors;
 use crate::machine::events::Events;
 use crate::machine::members::Members;
 use crate::machine::state::history::History;
+use crate::machine::state::line::sharing::PlayingTimes;
 use crate::machine::state::provenance::ProvenanceState;
 use crate::machine::usage::Accounts;
 use crate::mode::ModeState;
@@ -157,9 +158,12 @@ pub(in crate::machine) struct Facts {
     /// The use of GPUs and CPUs, and its cost. Format 12 added them.
     #[serde(skip)]
     pub(in crate::machine) accounts: Accounts,
-    /// The gauntlets that must promote, for the runs of `awaited_runs` that require it. Format 12 added them.
+    /// The gauntlets that must promote, for the runs of `awaited_runs` that require it. Format 12 added them and the next.
     #[serde(skip)]
     pub(in crate::machine) awaited_tests: BTreeMap<RunId, BTreeSet<RunId>>,
+    /// The time that tests have played.
+    #[serde(skip)]
+    pub(in crate::machine) playing_times: PlayingTimes,
     /// Runs that are no longer kept, or that were disowned before they were submitted, in the order in
     /// which this happened.
     pub(in crate::machine) past_runs: CowMap<u64, RunId>,

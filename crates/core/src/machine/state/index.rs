@@ -337,7 +337,11 @@ impl Index {
             };
             if let Some(class) = self.class(&item.request) {
                 let place = PlaceInClass::of(item, since);
-                if enters { class.join(place) } else { class.quit(place) }
+                if enters {
+                    class.join(place, &item.request)
+                } else {
+                    class.quit(place, &item.request)
+                }
             }
         }
         if let Some(of_group) = self.groups.get_mut(group) {

@@ -6,6 +6,7 @@
 //!    band every five minutes. It starts no higher than its queue's cap.
 //! 2. Inside a band the next item comes from the queue that was served least for its weight.
 //! 3. Inside a queue the more urgent item goes first, and of equal ones the older.
+//!    Of the tests with one priority, only [the least served](sharing) stands in line.
 //! 4. An item that does not fit is passed over, but may [reserve the node](reserving).
 //!
 //! A claim does not read whole lines. There is one line for each class and priority, and the claim looks at the first
@@ -15,6 +16,7 @@
 
 mod reserving;
 mod seniority;
+pub(in crate::machine) mod sharing;
 
 use alloc::collections::{BTreeMap, BTreeSet, btree_set};
 use alloc::vec;
@@ -23,7 +25,8 @@ use core::cmp::Reverse;
 
 use self::reserving::Reserving;
 pub(in crate::machine) use self::seniority::with_seniority;
-use crate::command::{Claim, FORMAT_WITH_REACTIONS};
+use self::sharing::{Rivals, Test};
+use crate::command::{Claim, FORMAT_12, FORMAT_WITH_REACTIONS};
 use crate::id::{NodeId, QueueName, WorkId};
 use crate::limits;
 use crate::machine::Machine;
@@ -38,7 +41,7 @@ use crate::queue::resources::{Capacity, Demand, Reserved, Share};
 use crate::queue::work_type::PROCESS;
 use crate::time::{Moment, Span};
 
-/// The claimable items of one class and one priority, in order.
+/// The claimable items of one class and one priority, in order. Pairs have a line for each run.
 struct Line<'a> {
     places: btree_set::Iter<'a, PlaceInClass>,
     demand: &'a Demand,
@@ -46,6 +49,8 @@ struct Line<'a> {
     delay: Span,
     /// The range of an array that items are being taken from.
     range: Option<Rest>,
+    /// `None` unless these are the pairs of a test.
+    test: Option<Test<'a>>,
 }
 
 /// The rest of a range, with the item that is the head of its line.
@@ -107,6 +112,8 @@ struct Lane<'a> {
     load: QueueLoad,
     lines: Vec<Line<'a>>,
     heads: BTreeSet<Head>,
+    /// The heads of tests by priority. Only the first of each is among `heads`.
+    rivals: BTreeMap<u8, Rivals>,
 }
 
 impl Lane<'_> {
@@ -181,8 +188,17 @@ impl<'a> Merge<'a> {
         let mut merge = Self::on_node(machine, &claim.node);
         merge.decliner = Some(&claim.node)
             .filter(|node| machine.facts.declines.values().any(|it| it.contains_key(*node)));
-        merge.fill(&types, |needs| fits(needs, claim).then(|| delay(&machine.facts, needs, claim)));
+        let capacity = merge.capacity;
+        merge.fill(
+            &types,
+            |needs| fits(needs, claim).then(|| delay(&machine.facts, needs, claim)),
+            |demand| match capacity {
+                Some(capacity) => Reserved::default().place(demand, capacity).is_some(),
+                None => demand.is_nothing(),
+            },
+        );
         merge.load_reservations(machine, claim);
+        merge.find_heads();
         merge
     }
 
@@ -211,8 +227,15 @@ impl<'a> Merge<'a> {
                 name,
                 queue,
                 load: index.load(name),
-                lines: vec![Line { places, demand: &needs.demand, delay: Span(0), range: None }],
+                lines: vec![Line {
+                    places,
+                    demand: &needs.demand,
+                    delay: Span(0),
+                    range: None,
+                    test: None,
+                }],
                 heads: BTreeSet::from([head]),
+                rivals: BTreeMap::new(),
             });
             merge.enqueue(0);
         }
@@ -224,7 +247,8 @@ impl<'a> Merge<'a> {
         let types = machine.index.types.values().map(|of_type| &of_type.lanes);
         let types: Vec<&Lanes> = types.collect();
         let mut merge = Self::empty(machine);
-        merge.fill(&types, |_| Some(Span(0)));
+        merge.fill(&types, |_needs| Some(Span(0)), |_demand| true);
+        merge.find_heads();
         merge
     }
 
@@ -257,7 +281,12 @@ impl<'a> Merge<'a> {
     }
 
     /// `delay` returns `None` for the items that the claimer can never have.
-    fn fill(&mut self, types: &[&'a Lanes], delay: impl Fn(&Needs) -> Option<Span>) {
+    fn fill(
+        &mut self,
+        types: &[&'a Lanes],
+        delay: impl Fn(&Needs) -> Option<Span>,
+        fits_idle_node: impl Fn(&Demand) -> bool,
+    ) {
         let mut found: BTreeMap<&QueueName, Vec<Line<'a>>> = BTreeMap::new();
         let facts = self.facts;
         for (name, classes) in types.iter().flat_map(|lanes| lanes.iter()) {
@@ -266,22 +295,42 @@ impl<'a> Merge<'a> {
                 if self.is_all_declined(class) {
                     continue;
                 }
-                let open =
-                    class.ready.iter().filter(|(priority, _)| !facts.holds_back(name, priority.0));
-                let lines = open.map(|(_, line)| Line {
-                    places: line.iter(),
-                    demand: &needs.demand,
-                    delay,
-                    range: None,
-                });
-                found.entry(name).or_default().extend(lines);
+                let mut add = |priority: u8, places: &'a BTreeSet<PlaceInClass>, test| {
+                    if !facts.holds_back(name, priority) {
+                        let demand = &needs.demand;
+                        let line = Line { places: places.iter(), demand, delay, range: None, test };
+                        found.entry(name).or_default().push(line);
+                    }
+                };
+                if facts.format >= FORMAT_12 && !class.by_run.is_empty() {
+                    // A test that cannot play here must not keep its rivals out of line.
+                    let shares = !sharing::is_copy(needs) && fits_idle_node(&needs.demand);
+                    for ((Reverse(priority), run), places) in &class.by_run {
+                        let test = |run| Test::of(facts, self.index, run, name, *priority);
+                        add(*priority, places, run.as_ref().filter(|_run| shares).and_then(test));
+                    }
+                } else {
+                    for (Reverse(priority), places) in &class.ready {
+                        add(*priority, places, None);
+                    }
+                }
             }
         }
         for (name, lines) in found {
             let queue = self.facts.queues.get(name).copied().unwrap_or_default();
-            let heads = BTreeSet::new();
-            self.lanes.push(Lane { name, queue, load: self.index.load(name), lines, heads });
-            let lane = self.lanes.len() - 1;
+            self.lanes.push(Lane {
+                name,
+                queue,
+                load: self.index.load(name),
+                lines,
+                heads: BTreeSet::new(),
+                rivals: BTreeMap::new(),
+            });
+        }
+    }
+
+    fn find_heads(&mut self) {
+        for lane in 0..self.lanes.len() {
             for line in 0..self.lanes[lane].lines.len() {
                 self.advance(lane, line);
             }
@@ -305,12 +354,15 @@ impl<'a> Merge<'a> {
         let Some(lane) = self.lanes.get_mut(lane) else {
             return;
         };
+        // A reserved pair does not come from its line, so it must not keep other tests out of theirs.
+        let is_test = lane.lines[line].test.is_some();
         let mut places = core::iter::from_fn(|| lane.lines.get_mut(line)?.next(self.facts));
         let is_open = |place: &PlaceInClass| {
             self.decliner.is_none_or(|node| !self.facts.has_declined(node, place.id))
+                && !(is_test && self.reserving.items.contains(&place.id))
         };
         if let Some(place) = places.find(is_open) {
-            lane.heads.insert(Head::of(self.facts, self.index, &lane.queue, place, line));
+            lane.add_head(Head::of(self.facts, self.index, &lane.queue, place, line));
         }
     }
 
@@ -340,7 +392,7 @@ impl<'a> Merge<'a> {
             let Some(lane) = self.lanes.get_mut(at) else {
                 continue;
             };
-            let Some(head) = lane.heads.pop_first() else {
+            let Some(head) = lane.pop_head() else {
                 continue;
             };
             let range = lane.lines.get(head.line).and_then(|line| line.range);
@@ -380,13 +432,17 @@ impl<'a> Merge<'a> {
             let first = self.pop();
             if let Some(reserved) = self.next_reserved(first.map(|(_, head, _)| head)) {
                 if let Some((lane, head, _)) = first {
-                    self.lanes[lane].heads.insert(head);
+                    self.lanes[lane].add_head(head);
                     self.enqueue(lane);
                 }
                 self.order.retain(|(_, _, lane)| *lane != reserved.lane);
                 return Some(reserved);
             }
             let (lane, head, range) = first?;
+            if let Some(reserved) = self.reserved_rival(lane, head) {
+                self.lanes[lane].add_head(head);
+                return Some(reserved);
+            }
             let Line { demand, delay, .. } = self.lanes[lane].lines[head.line];
             if self.reserving.items.contains(&head.id) {
                 // It has had its turn.
@@ -415,6 +471,7 @@ impl<'a> Merge<'a> {
             lane.load.held += 1;
             lane.load.gpu_milli += share.gpu_milli();
             lane.queue.service.serve(self.facts.now);
+            lane.count_pair(self.facts, next.head.id);
             if !next.has_reservation {
                 self.advance(next.lane, next.head.line);
             }
@@ -461,6 +518,7 @@ impl<'a> Merge<'a> {
             if let Some(lane) = self.lanes.get_mut(at) {
                 lane.load.held += 1;
                 lane.queue.service.serve(self.facts.now);
+                lane.count_pair(self.facts, head.id);
             }
             self.advance(at, head.line);
             self.enqueue(at);

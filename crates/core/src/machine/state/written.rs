@@ -123,6 +123,7 @@ pub(in crate::machine) fn write<S: Serializer>(
             &facts.accounts,
             &facts.history.torn,
             &facts.awaited_tests,
+            &facts.playing_times,
         ))?;
     }
     parts.end()
@@ -223,6 +224,7 @@ impl<'de> Visitor<'de> for Parts {
                 facts.accounts,
                 facts.history.torn,
                 facts.awaited_tests,
+                facts.playing_times,
             ) = parts.next_element()?.ok_or_else(|| missing(16))?;
         }
         Arc::make_mut(&mut facts.catalog).rebuild_index();

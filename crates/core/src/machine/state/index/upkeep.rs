@@ -125,7 +125,7 @@ impl Index {
                 if let Some(group) = group_of(&item.request) {
                     self.groups.entry(group).or_default().ready.insert(place);
                 } else if let Some(class) = self.class(&item.request) {
-                    class.join(place);
+                    class.join(place, &item.request);
                 }
             }
             State::Claimed(lease) => self.insert_claim(item, lease),
@@ -211,7 +211,7 @@ impl Index {
             }
         }
         if stands && let Some(class) = self.class(&item.request) {
-            class.quit(place);
+            class.quit(place, &item.request);
         }
     }
 
@@ -325,7 +325,7 @@ impl Index {
         if range.ready {
             self.counts.ready += count;
             if let Some(class) = self.class(of) {
-                class.join(PlaceInClass::new(of.priority, range.since, first));
+                class.join(PlaceInClass::new(of.priority, range.since, first), of);
             }
         } else {
             self.counts.delayed += count;
@@ -339,7 +339,7 @@ impl Index {
         if range.ready {
             self.counts.ready = self.counts.ready.saturating_sub(count);
             if let Some(class) = self.class(of) {
-                class.quit(PlaceInClass::new(of.priority, range.since, first));
+                class.quit(PlaceInClass::new(of.priority, range.since, first), of);
             }
         } else {
             self.counts.delayed = self.counts.delayed.saturating_sub(count);

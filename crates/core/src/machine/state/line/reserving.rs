@@ -94,6 +94,17 @@ impl<'a> Merge<'a> {
         None
     }
 
+    /// The next reserved pair of a rival of `first`. It goes first even in a lower band, or old pairs would keep the node from draining.
+    pub(super) fn reserved_rival(&mut self, lane: usize, first: Head) -> Option<Contender<'a>> {
+        let is_rival = |reserved: &Contender<'a>| {
+            reserved.lane == lane
+                && self.lanes[lane].is_rival(self.facts, first, reserved.head.id)
+                && self.could_hold(reserved, 1)
+        };
+        let at = self.reserving.pending.iter().rposition(is_rival)?;
+        Some(self.reserving.pending.remove(at))
+    }
+
     /// Whether such an item fits the idle node, and its queue may hold this many more of them.
     fn could_hold(&self, item: &Contender<'_>, count: u64) -> bool {
         let share = self.capacity.and_then(|has| Reserved::default().place(item.demand, has));
@@ -170,7 +181,13 @@ impl<'a> Merge<'a> {
         let next_turn = (self.lanes[next.lane].level(now, 0), next.lane);
         let mut head = passed.head;
         for ahead in searched..limits::RESERVATION_DEPTH as u64 {
-            let is_earlier = if head.band() != next.head.band() || next.has_reservation {
+            let lane = &self.lanes[passed.lane];
+            let are_rivals = passed.lane == next.lane
+                && !next.has_reservation
+                && lane.are_rivals(head, next.head);
+            let is_earlier = if are_rivals {
+                lane.turn(head, ahead) < lane.turn(next.head, 0)
+            } else if head.band() != next.head.band() || next.has_reservation {
                 head.band() < next.head.band()
             } else if passed.lane == next.lane {
                 head < next.head
