@@ -23,7 +23,7 @@ pub(crate) enum Tournament {
 #[derive(Debug, clap::Args)]
 pub(crate) struct TournamentRun {
     /// A contestant, as `NAME=COMMAND@nodes=N` (or `@depth=N`, `@movetime=MS`, or a clock in seconds
-    /// `@tc=10+0.1`). Repeat the flag for each.
+    /// `@tc=10+0.1`). Repeat the flag for each. A single one plays itself, each game from another opening.
     #[arg(long = "contestant", required = true, value_parser = contestant::parse)]
     pub(crate) contestants: Vec<Contestant>,
     /// Pairs of games between any two of them.
@@ -60,9 +60,12 @@ pub(crate) async fn run(
     let mut play = Play::default();
     flags.put_into(&mut play)?;
     files.apply(client, &mut play, contestants.iter_mut().collect(), None).await?;
-    if let Some(count) = openings::fewer_than(pairs, &play) {
+    let of_pair = if contestants.len() == 1 { 2 } else { 1 };
+    let needed = pairs.saturating_mul(of_pair);
+    if let Some(count) = openings::fewer_than(needed, &play) {
         return Err(Failure::usage(format!(
-            "{pairs} pairs need as many different openings, but the book has {count}; use --pairs {count} or a larger book"
+            "{pairs} pairs need {needed} different openings, but the book has {count}; use --pairs {} or a larger book",
+            count / of_pair
         )));
     }
     let resources = resources.over(work::Resources::default());

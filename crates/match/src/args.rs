@@ -82,7 +82,9 @@ impl Args {
 
 fn play(input: impl Read, warm: &mut Option<WarmEngines>) -> Result<PairReport, SpecError> {
     let spec = spec::read(input)?;
-    Ok(pair::play(&spec, &opening::of(&spec)?, warm))
+    let first = opening::of(&spec)?;
+    let second = spec.of_second_game().as_ref().map(opening::of).transpose()?;
+    Ok(pair::play(&spec, [&first, second.as_ref().unwrap_or(&first)], warm))
 }
 
 fn play_pair() -> ExitCode {

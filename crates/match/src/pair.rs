@@ -34,23 +34,24 @@ const REVIVALS_MAX: u8 = 3;
 /// Warnings of a pair. Both engines may report several errors in each game.
 const WARNINGS_MAX: usize = 8;
 
-/// Plays a pair from its opening and returns the report. There is a report whatever an engine does.
+/// Plays a pair from the openings of its games and returns the report. There is a report whatever an engine does.
 ///
 /// A pair only counts as a whole. If the first game has no score, the second one is not played, and the
 /// report says so.
 ///
 /// Reuses the engines in `warm`. Puts the engines back there if both games had a score, and no engine failed or was killed.
 #[must_use]
-pub fn play(spec: &PairSpec, opening: &Game, warm: &mut Option<WarmEngines>) -> PairReport {
+pub fn play(spec: &PairSpec, openings: [&Game; 2], warm: &mut Option<WarmEngines>) -> PairReport {
+    let [opening, second] = openings;
     let started = now();
     let mut warnings = Vec::new();
     let (bench, played) = match bench::prove(spec) {
-        Ok(counts) => (counts, play_or_try(spec, opening, warm, &mut warnings)),
+        Ok(counts) => (counts, play_or_try(spec, openings, warm, &mut warnings)),
         Err(cause) => (BTreeMap::new(), Err(End::blameless(Ending::Infrastructure, &cause))),
     };
     let mut games = played.unwrap_or_else(|end| vec![report(spec, 0, opening, opening, end)]);
     if games.len() == 1 {
-        games.push(report(spec, 1, opening, opening, End::not_played()));
+        games.push(report(spec, 1, second, second, End::not_played()));
     }
     PairReport {
         index: spec.index,
@@ -67,12 +68,12 @@ pub fn play(spec: &PairSpec, opening: &Game, warm: &mut Option<WarmEngines>) -> 
 /// An error is the reason why no game began.
 fn play_or_try(
     spec: &PairSpec,
-    opening: &Game,
+    openings: [&Game; 2],
     warm: &mut Option<WarmEngines>,
     warnings: &mut Vec<String>,
 ) -> Result<Vec<GameReport>, End> {
     match (speed::scaled(spec, warnings), &spec.trial) {
-        (Ok(scaled), None) => Ok(play_games(&scaled, opening, warm, warnings)),
+        (Ok(scaled), None) => Ok(play_games(&scaled, openings, warm, warnings)),
         (Ok(_) | Err(Fault::Killed { .. } | Fault::Starved { .. }), Some(further)) => {
             first_unready(spec, further).map_or(Ok(Vec::new()), Err)
         }
@@ -102,14 +103,14 @@ fn first_unready(spec: &PairSpec, further: &[Contestant]) -> Option<End> {
 /// Plays up to the first game without a score.
 fn play_games(
     spec: &PairSpec,
-    opening: &Game,
+    openings: [&Game; 2],
     warm: &mut Option<WarmEngines>,
     warnings: &mut Vec<String>,
 ) -> Vec<GameReport> {
     let mut games = Vec::new();
     let reused = warm.take().and_then(|warm| warm.for_pair(spec));
     let mut players = reused.map(|(engines, group)| Players::new(spec, engines, group));
-    for number in 0..2 {
+    for (number, opening) in (0..).zip(openings) {
         let mut game = opening.clone();
         let end = match players.take().map_or_else(|| Players::start(spec, number), Ok) {
             Err(end) => end,

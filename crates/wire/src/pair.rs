@@ -61,6 +61,9 @@ pub struct PairSpec {
     /// The engine whose speed is compared with `rules.scale_nps`, if it is not the second contestant.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub speed_reference: Option<Contestant>,
+    /// In self-play, the opening of the second game.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub second: Option<SecondOpening>,
     /// Absolute path of the directory that the node starts the game runner in, and with it the engines.
     /// Without it, they get an empty directory, which is deleted when the pair ends.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -87,6 +90,20 @@ pub struct PairSpec {
     pub bench: BTreeMap<String, Option<u64>>,
 }
 
+/// These take the places of the pair's fields for its second game.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct SecondOpening {
+    /// Seed and index determine the opening.
+    pub index: u32,
+    /// An opening of a stored book.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub book: Option<BookEntry>,
+    /// Start position as FEN.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub position: Option<String>,
+}
+
 /// An opening of a stored book.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
@@ -109,6 +126,13 @@ impl PairSpec {
         }
     }
 
+    /// The pair whose opening the second game has; `None` if that is this one.
+    #[must_use]
+    pub fn of_second_game(&self) -> Option<Self> {
+        let SecondOpening { index, book, position } = self.second.clone()?;
+        Some(Self { index, book, position, second: None, ..self.clone() })
+    }
+
     /// Refuses a pair that the game runner could not play.
     ///
     /// # Errors
@@ -127,6 +151,7 @@ impl PairSpec {
             time_margin_ms,
             rules,
             speed_reference,
+            second: _,
             cwd: _,
             upload: _,
             setup: _,
@@ -155,9 +180,13 @@ impl PairSpec {
         validate::pair::time_margin("time_margin_ms", Span(*time_margin_ms))?;
         validate::pair::rules("", &(*rules).into())?;
         self.workspace().check("")?;
+        self.of_second_game().as_ref().map_or(Ok(()), Self::validate)?;
         process::environment("env", env)?;
-        for (at, one) in
-            contestants.iter().chain(trial.iter().flatten()).chain(speed_reference).enumerate()
+        for (at, one) in contestants
+            .iter()
+            .chain(trial.iter().flatten())
+            .chain(speed_reference)
+            .enumerate()
         {
             let path = format!("contestants[{at}]");
             validate::pair::contestant(&path, &one.clone().into(), reply_timeout, *plies_max)?;

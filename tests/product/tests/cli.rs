@@ -23,6 +23,7 @@ mod result_files;
 mod specs;
 mod steering;
 mod store;
+mod team;
 mod terminal;
 mod upload;
 mod usage;

@@ -485,7 +485,8 @@ class Client:
     ) -> Run:
         """Lets each of `contestants` play `pairs` pairs of games against every other one.
 
-        With `gauntlet=True`, only the first one meets the others.
+        With `gauntlet=True`, only the first one meets the others. A single contestant plays itself, each game from
+        another opening.
         The last status of the run has the `standings`, best first. The other options are those of `gauntlet`.
         """
         workspace = self._workspace(cwd, scratch, upload, setup, output, env or ())

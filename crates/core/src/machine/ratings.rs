@@ -84,6 +84,7 @@ impl Machine {
         let is_counted = |run: &Arc<Run>| {
             self.facts.format >= FORMAT_WITH_REACTIONS
                 && !run.spec.has_duels()
+                && !run.spec.is_self_play()
                 && !self.facts.trainings.keys().any(|training| is_kept_for(training, id))
         };
         let Some(run) = self.facts.runs.get(id).cloned().filter(is_counted) else { return };

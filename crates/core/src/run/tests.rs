@@ -197,7 +197,7 @@ fn every_pair_needs_an_opening_of_its_own() {
 fn a_tournament_needs_players_and_an_end() {
     let many = |players| (0..players).map(|i| crate::plan::tests::contestant(&format!("p{i}")));
     let cases = [
-        (tournament_with(|t| t.contestants.truncate(1)), "contestants"),
+        (tournament_with(|t| t.contestants.clear()), "contestants"),
         (tournament_with(|t| t.contestants = many(65).collect()), "contestants"),
         (tournament_with(|t| t.contestants[2].name = "player-0".into()), "contestants[2].name"),
         (tournament_with(|t| t.pairs = 0), "pairs"),

@@ -20,6 +20,7 @@ impl RunSpec {
         match self {
             Self::Job(_) => 0,
             Self::Gauntlet(spec) => spec.baselines.len(),
+            Self::Tournament(_) if self.is_self_play() => 1,
             Self::Tournament(spec) if spec.has_duels => spec.contestants.len() / 2,
             Self::Tournament(spec) if spec.is_gauntlet => spec.contestants.len().saturating_sub(1),
             Self::Tournament(spec) => {
@@ -51,9 +52,18 @@ impl RunSpec {
         matches!(self, Self::Tournament(TournamentSpec { has_duels: true, .. }))
     }
 
-    /// The number of a pair's opening in the shuffled list.
+    /// Whether it is a tournament of one contestant, which plays itself. The two games of a pair then have different openings.
+    #[must_use]
+    pub const fn is_self_play(&self) -> bool {
+        matches!(self, Self::Tournament(spec) if spec.contestants.len() == 1)
+    }
+
+    /// The number of a pair's opening in the shuffled list. In self-play, its second game has the next one.
     #[must_use]
     pub fn opening_of(&self, matchup: u16, index: u32) -> u32 {
+        if self.is_self_play() {
+            return index.saturating_mul(2);
+        }
         let earlier = if self.has_duels() { u32::from(matchup) } else { 0 };
         earlier.saturating_mul(self.pairs_max()).saturating_add(index)
     }
@@ -238,7 +248,9 @@ impl TournamentSpec {
     pub fn players_of(&self, matchup: u16) -> Option<(usize, usize)> {
         let players = self.contestants.len();
         let first = 2 * usize::from(matchup);
-        if self.has_duels {
+        if players == 1 {
+            (matchup == 0).then_some((0, 0))
+        } else if self.has_duels {
             (first + 1 < players).then_some((first, first + 1))
         } else {
             round_robin(players, matchup).filter(|(first, _)| !self.is_gauntlet || *first == 0)

@@ -38,7 +38,11 @@ impl RunSpec {
                 in_all("stop.pairs_max", self, &spec.play)
             }
             Self::Tournament(spec) => {
-                within("contestants", spec.contestants.len(), 2..=limits::CONTESTANTS_MAX)?;
+                within("contestants", spec.contestants.len(), 1..=limits::CONTESTANTS_MAX)?;
+                refuse_if(self.is_self_play() && self.has_own_runner(), "contestants", || {
+                    "must be at least 2 with a runner; only a chess engine can play itself"
+                        .to_owned()
+                })?;
                 let all = spec.contestants.iter().enumerate();
                 contestants(all.map(|(i, one)| (format!("contestants[{i}]"), one)), &spec.play)?;
                 play(&spec.play)?;
@@ -285,8 +289,10 @@ fn in_all(pairs_field: &str, spec: &RunSpec, play: &Play) -> Checked {
         Openings::Stored(_) => "play.book",
         Openings::Numbered(_) => "play.runner.openings",
     };
-    refuse_if(u64::from(pairs) > available, field, || {
-        format!("gives {available} different openings, but {pairs_field} asks for {pairs} pairs")
+    let (needed, noun) =
+        if spec.is_self_play() { (2 * u64::from(pairs), "games") } else { (pairs.into(), "pairs") };
+    refuse_if(needed > available, field, || {
+        format!("gives {available} different openings, but {pairs_field} asks for {needed} {noun}")
     })?;
     let matchups = u64::try_from(spec.matchups()).unwrap_or(u64::MAX).max(1);
     let share = u64::from(limits::RUN_ITEMS_MAX) / matchups;

@@ -14,7 +14,7 @@ use crate::tournament::stored;
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct TournamentSpec {
-    /// The players, 2 to 64.
+    /// The players, at most 64. A single chess engine plays itself, each game from another opening.
     pub contestants: Vec<Contestant>,
     /// How games are played.
     #[serde(default)]

@@ -27,8 +27,8 @@ use crate::tournament::http;
 #[schemars(transform = Rule::new(format!("self.contestants.map(one, {}).sum() <= 65536", text_bytes("one")))
     .message("contestants must have at most 65536 bytes together"))]
 pub struct TournamentSpec {
-    /// The players.
-    #[schemars(length(min = 2, max = 64))]
+    /// The players, at most 64. A single chess engine plays itself, each game from another opening.
+    #[schemars(length(min = 1, max = 64))]
     #[schemars(extend("x-kubernetes-list-type" = "map", "x-kubernetes-list-map-keys" = ["name"]))]
     pub contestants: Vec<Contestant>,
     /// How games are played.

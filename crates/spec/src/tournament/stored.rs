@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::format::{FORMAT_11, FORMAT_WITH_TRAINING, newest, since};
+use crate::format::{FORMAT_11, FORMAT_12, FORMAT_WITH_TRAINING, newest, since};
 use crate::play::stored::{Contestant, Play};
 
 /// Everyone against everyone, a fixed number of pairs. Match-ups are ordered (0,1), (0,2), ...,
@@ -32,6 +32,7 @@ impl TournamentSpec {
             play.format(),
             since(FORMAT_WITH_TRAINING, *has_duels),
             since(FORMAT_11, *is_gauntlet),
+            since(FORMAT_12, contestants.len() == 1),
         ])
     }
 }

@@ -37,7 +37,10 @@ pub fn page(
         .get(usize::from(pair.matchup))
         .map(|it| it.contestants.clone())
         .unwrap_or_default();
+    let is_self_play = first == second;
+    let openings = if is_self_play { "different openings" } else { "the same opening" };
     let answer = match games::result(pair) {
+        _ if is_self_play => format!("{first} against itself"),
         "level" => format!("{first} and {second} are level"),
         result => format!("{first} {result} against {second}"),
     };
@@ -52,7 +55,7 @@ pub fn page(
         ..Page::new(
             Section::Runs,
             answer,
-            format!("{} played both games from the same opening.", pair.node),
+            format!("{} played both games from {openings}.", pair.node),
         )
     }
     .at([Link::new("Runs", "/ui/runs"), Link::run(&run.run_id)], format!("pair {}", pair.index))

@@ -24,6 +24,19 @@ pub fn page(run: &RunStatus, lineup: &Lineup, last: &[LedgerPair], made: Made) -
         }
         _ => format!("{}.", run.message),
     };
+    if let [only] = run.matchups.as_slice()
+        && only.contestants[0] == only.contestants[1]
+    {
+        let games = amount(2 * run.done, "game");
+        let answer = match run.phase {
+            Phase::Failed | Phase::Cancelled => answer(run),
+            _ => format!("{} has played {games} against itself", only.contestants[0]),
+        };
+        return run::head(run, answer, lead, made)
+            .with([Part::Facts(games::facts(run, made))])
+            .with(lineup.parts(run))
+            .with(games::foot(run, last));
+    }
     let columns = [
         ("Player", ""),
         ("Place", "n"),

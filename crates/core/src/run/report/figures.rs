@@ -61,6 +61,9 @@ pub(super) fn matchup(run: &Run, number: u16) -> Option<MatchupReport> {
 /// A tournament's table, best first; those with equal points in the order of the spec. Like all
 /// figures it rests on the prefixes of the match-ups, so that quick pairs do not colour it.
 pub(super) fn standings(spec: &RunSpec, matchups: &[MatchupReport]) -> Vec<Standing> {
+    if spec.is_self_play() {
+        return Vec::new();
+    }
     let RunSpec::Tournament(spec) = spec else {
         return Vec::new();
     };

@@ -124,6 +124,15 @@ fn repeats(report: &RunReport) -> String {
 
 /// The leader of the table, followed by `verb`.
 fn leader(report: &RunReport, verb: &str) -> String {
+    if let [only] = report.matchups.as_slice()
+        && only.contestants[0] == only.contestants[1]
+    {
+        return format!(
+            "{} has played {} against itself",
+            only.contestants[0],
+            amount(2 * report.done, "game")
+        );
+    }
     let Some(first) = report.standings.first().filter(|first| first.games > 0) else {
         return "no figures yet".to_string();
     };

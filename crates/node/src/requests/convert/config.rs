@@ -12,7 +12,7 @@ use ringrift_core::queue::workspace::Workspace;
 use ringrift_core::run::{Contestant, JobSpec, Parameters, Play, Run, RunSpec, Task, opening};
 use ringrift_wire::any_game::{BatchPair, RunnerPair};
 use ringrift_wire::exact::{ExactJson, Fields};
-use ringrift_wire::pair::{BookEntry, PairSpec};
+use ringrift_wire::pair::{BookEntry, PairSpec, SecondOpening};
 use ringrift_wire::process::ProcessSpec;
 use ringrift_wire::rows::{self, RowAddress};
 use ringrift_wire::task::columns;
@@ -107,27 +107,35 @@ fn part(machine: &Machine, run: &Run, origin: &Origin, item: &Item) -> Option<Ex
             Some(assigned(for_own_runner(run, origin)?))
         }
         RunSpec::Gauntlet(_) | RunSpec::Tournament(_) => {
-            let contestants = spec.contestants(origin.matchup)?;
-            let pair = if origin.is_trial() {
-                // The first match-up has the first two contestants.
-                let further =
-                    spec.typical_players().skip(2).map(|one| one.clone().into()).collect();
-                PairSpec { trial: Some(further), ..pair_spec(contestants, spec.play()?, 0) }
-            } else {
-                pair_spec(contestants, spec.play()?, spec.opening_of(origin.matchup, origin.index))
-            };
-            // All match-ups measure the same engine, so that they have the same clocks.
-            let reference = spec
-                .players()
-                .nth(1)
-                .filter(|it| pair.rules.scale_nps.is_some() && *it != contestants[1]);
-            Some(ExactJson::of(&PairSpec {
-                speed_reference: reference.cloned().map(Into::into),
-                bench: super::builds::due_benches(run, origin, item).unwrap_or_default(),
-                ..pair
-            }))
+            Some(ExactJson::of(&of_chess(machine, run, origin, item)?))
         }
     }
+}
+
+/// A pair for the built-in runner.
+fn of_chess(machine: &Machine, run: &Run, origin: &Origin, item: &Item) -> Option<PairSpec> {
+    let spec = &run.spec;
+    let play = spec.play()?;
+    let contestants = spec.contestants(origin.matchup)?;
+    let number = if origin.is_trial() { 0 } else { spec.opening_of(origin.matchup, origin.index) };
+    let mut pair = pair_spec(contestants, play, number);
+    if origin.is_trial() {
+        // The first match-up has the first two contestants.
+        let further = spec.typical_players().skip(2).cloned();
+        pair.trial = Some(further.map(Into::into).collect());
+    } else if spec.is_self_play() {
+        let PairSpec { index, book, position, .. } = pair_spec(contestants, play, number + 1);
+        pair.second = Some(SecondOpening { index, book, position });
+    }
+    // All match-ups measure the same engine, so that they have the same clocks.
+    let reference = spec.players().nth(1);
+    let reference =
+        reference.filter(|one| pair.rules.scale_nps.is_some() && *one != contestants[1]);
+    Some(PairSpec {
+        speed_reference: reference.cloned().map(Into::into),
+        bench: super::builds::due_benches(run, origin, item).unwrap_or_default(),
+        ..pair
+    })
 }
 
 fn task(job: &JobSpec, origin: &Origin) -> ProcessSpec {
@@ -277,6 +285,7 @@ fn pair_spec(contestants: [&Contestant; 2], play: &Play, index: u32) -> PairSpec
         time_margin_ms: time_margin.0,
         rules: (*rules).into(),
         speed_reference: None,
+        second: None,
         cwd: cwd.clone(),
         upload: *upload,
         setup: setup.clone(),

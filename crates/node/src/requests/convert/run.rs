@@ -110,7 +110,7 @@ pub fn status(machine: &Machine, run: &Run, waits: &[Reason]) -> wire::RunStatus
         matchups,
         standings,
     } = report::explained(run, items, waits.first());
-    let openings = run.spec.play().map(|play| used_openings(play, &matchups));
+    let openings = run.spec.play().map(|play| used_openings(&run.spec, play, &matchups));
     let Workspace { cwd, upload, setup, output } = run.spec.program().workspace.clone();
     let status = wire::RunStatus {
         run_id: run.id.to_string(),
@@ -164,10 +164,15 @@ pub fn status(machine: &Machine, run: &Run, waits: &[Reason]) -> wire::RunStatus
     super::usage::with_budget(machine, &run.id, status)
 }
 
-fn used_openings(play: &core::Play, matchups: &[MatchupReport]) -> wire::OpeningsStatus {
+fn used_openings(
+    spec: &core::RunSpec,
+    play: &core::Play,
+    matchups: &[MatchupReport],
+) -> wire::OpeningsStatus {
+    // Match-ups share their openings, so the longest one has met all that were used.
+    let pairs = matchups.iter().map(|matchup| matchup.pairs_used).max().unwrap_or(0);
     wire::OpeningsStatus {
-        // Match-ups share their openings, so the longest one has met all that were used.
-        used: matchups.iter().map(|matchup| matchup.pairs_used).max().unwrap_or(0),
+        used: if spec.is_self_play() { 2 * pairs } else { pairs },
         available: play.openings.available(),
         seed: play.seed,
     }
