@@ -29,6 +29,7 @@ mod freshness;
 mod kind;
 mod news;
 mod orphans;
+mod ranges;
 mod release;
 mod retry;
 mod revision;

@@ -21,7 +21,7 @@ pub mod status;
 
 pub use engine::Engine;
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{
-    CustomResourceDefinition, JSONSchemaProps, ValidationRule,
+    CustomResourceDefinition, JSONSchemaProps, JSONSchemaPropsOrArray, ValidationRule,
 };
 use kube::CustomResourceExt as _;
 pub use pool::RunnerPool;
@@ -40,6 +40,8 @@ pub const FINALIZER: &str = "ringrift.dev/run";
 
 /// The annotation that keeps Helm from deleting the definition, and with it every object.
 const KEEP: (&str, &str) = ("helm.sh/resource-policy", "keep");
+
+const RANGES_CHANGE: &str = ", except for min and max";
 
 /// Every definition, in order of name.
 #[must_use]
@@ -81,6 +83,9 @@ fn freeze(
         let rules = frozen.map(|(field, schema)| {
             let (rule, exception) = match (kind.as_str(), field.as_str()) {
                 ("Gauntlet", "test") => (only_more_pairs(schema), ", except for a larger pairsMax"),
+                ("Optimization", "parameters") => {
+                    ("size(self.parameters) == size(oldSelf.parameters)".to_owned(), RANGES_CHANGE)
+                }
                 _ => (unchanged(field), ""),
             };
             ValidationRule {
@@ -92,8 +97,34 @@ fn freeze(
             }
         });
         spec.x_kubernetes_validations.get_or_insert_default().extend(rules);
+        if kind == "Optimization" {
+            freeze_all_but_ranges(spec);
+        }
     }
     definition
+}
+
+/// The API server matches the old and the new parameters by their names.
+fn freeze_all_but_ranges(spec: &mut JSONSchemaProps) {
+    let parameters = spec.properties.as_mut().and_then(|fields| fields.get_mut("parameters"));
+    let Some(JSONSchemaPropsOrArray::Schema(parameter)) =
+        parameters.and_then(|list| list.items.as_mut())
+    else {
+        return;
+    };
+    let fields = parameter.properties.iter().flatten().map(|(field, _)| field.as_str());
+    let rules = fields.filter(|field| !["name", "min", "max"].contains(field)).map(|field| {
+        ValidationRule {
+            rule: unchanged(field),
+            message: Some(format!(
+                "parameters must not change{RANGES_CHANGE}: create a new Optimization"
+            )),
+            reason: Some("FieldValueForbidden".to_owned()),
+            field_path: Some(format!(".{field}")),
+            ..ValidationRule::default()
+        }
+    });
+    parameter.x_kubernetes_validations.get_or_insert_default().extend(rules);
 }
 
 fn unchanged(path: &str) -> String {

@@ -1,15 +1,17 @@
 //! `ringrift optimization`.
 
+mod openbench;
 mod view;
 
 use std::path::PathBuf;
 use std::process::ExitCode;
+use std::time::Duration;
 
 use ringrift_client::Client;
 use ringrift_core::id::RunId;
 use ringrift_wire::optimization::{
     OptimizationAction, OptimizationList, OptimizationPhase, OptimizationStatus,
-    OptimizationSummary, StartOptimization,
+    OptimizationSummary, SearchMethod, StartOptimization,
 };
 use ringrift_wire::run::RunSpec;
 use ringrift_wire::run::Verdict;
@@ -25,6 +27,9 @@ use crate::output::{self, Failure, print};
 
 /// Lines that a watcher prints during the search.
 const PROGRESS_LINES: u64 = 10;
+/// Looks for the warnings of a new Optimization, and the pause between two. A free node tries the engine within that time.
+const FIRST_LOOKS: u32 = 20;
+const LOOK_PAUSE: Duration = Duration::from_millis(100);
 
 /// Tune the parameters of an engine by games.
 #[derive(Debug, clap::Subcommand)]
@@ -35,7 +40,21 @@ pub(crate) enum Optimization {
     Ls,
     /// Show the values so far, and the Elo that each parameter is worth.
     #[command(visible_alias = "get")]
-    Show(Named),
+    Show {
+        /// The Optimization.
+        id: RunId,
+        /// Print only the parameters, as OpenBench's lines.
+        #[arg(long)]
+        openbench: bool,
+    },
+    /// Correct the ranges of parameters. The present generation is then played again.
+    Update {
+        /// The Optimization.
+        id: RunId,
+        /// A new range, such as `Divisor=1..20`. Equal ends fix the parameter.
+        #[arg(value_name = "NAME=MIN..MAX", required = true, value_parser = range)]
+        ranges: Vec<(String, [f64; 2])>,
+    },
     /// Print the progress until the last values have a verdict, and then the values.
     Watch {
         /// The Optimization.
@@ -66,6 +85,9 @@ pub(crate) struct NewOptimization {
     /// YAML or JSON file with the body of `POST /optimizations`. `-` reads standard input.
     #[arg(short, long)]
     pub(crate) file: PathBuf,
+    /// A file with OpenBench's parameter lines, which are added to the parameters of the spec.
+    #[arg(long, value_name = "FILE")]
+    pub(crate) parameters: Option<PathBuf>,
     /// Its id, instead of that in the file.
     #[arg(long)]
     pub(crate) id: Option<RunId>,
@@ -83,6 +105,16 @@ pub(crate) struct NewOptimization {
     pub(crate) budget: BudgetFlags,
 }
 
+fn range(text: &str) -> Result<(String, [f64; 2]), String> {
+    let read = || {
+        let (name, ends) = text.rsplit_once('=')?;
+        let (min, max) = ends.split_once("..")?;
+        let number = |word: &str| word.parse().ok().filter(|number: &f64| number.is_finite());
+        Some((name.to_owned(), [number(min)?, number(max)?]))
+    };
+    read().ok_or_else(|| format!("{text:?} must be NAME=MIN..MAX, such as Divisor=1..20"))
+}
+
 fn path(id: &str) -> String {
     format!("/optimizations/{id}")
 }
@@ -95,8 +127,12 @@ pub(crate) async fn run(
     let (id, action) = match command {
         Optimization::Start(new) => return start(client, *new, json).await,
         Optimization::Ls => return print(json, &client.get("/optimizations").await?, view::list),
-        Optimization::Show(it) => {
-            return print(json, &client.get(&path(it.id.as_str())).await?, view::show);
+        Optimization::Show { id, openbench } => {
+            let show = if openbench { openbench::show } else { view::show };
+            return print(json, &client.get(&path(id.as_str())).await?, show);
+        }
+        Optimization::Update { id, ranges } => {
+            (id, OptimizationAction::Update { ranges: ranges.into_iter().collect() })
         }
         Optimization::Watch { id, expect } => {
             return watch(client, id.as_str(), expect, json).await;
@@ -113,7 +149,7 @@ pub(crate) async fn run(
 }
 
 async fn start(client: &Client, new: NewOptimization, json: bool) -> Result<ExitCode, Failure> {
-    let NewOptimization { file, id, wait, expect, program, openings, budget } = new;
+    let NewOptimization { file, parameters, id, wait, expect, program, openings, budget } = new;
     let (mut start, spelling) =
         file::body(&file, |optimization_id, queue, budget, spec| match spec {
             RunSpec::Optimization(spec) => {
@@ -122,6 +158,13 @@ async fn start(client: &Client, new: NewOptimization, json: bool) -> Result<Exit
             _ => None,
         })?;
     start.optimization_id = id.map_or(start.optimization_id, String::from);
+    if let Some(path) = parameters {
+        let mut parameters = openbench::read(&path)?;
+        if start.spec.method == Some(SearchMethod::Cmaes) {
+            parameters.iter_mut().for_each(|parameter| parameter.rate = None);
+        }
+        start.spec.parameters.extend(parameters);
+    }
     start.budget = budget.over(start.budget);
     openings.apply(client, &mut start.spec.play, Some(&file)).await?;
     program.apply(client, (&mut start.spec.play).into(), SpecSource::File(&file)).await?;
@@ -129,6 +172,9 @@ async fn start(client: &Client, new: NewOptimization, json: bool) -> Result<Exit
         client.post("/optimizations", &start).await.map_err(|it| file::respelled(it, &spelling))?;
     note_if_kept(client, &started.optimization_id, start.budget).await;
     if !wait {
+        if start.spec.play.runner.is_none() {
+            warn_at_start(client, &started.optimization_id).await;
+        }
         return print(json, &started, view::summary);
     }
     let id = started.optimization_id;
@@ -136,6 +182,18 @@ async fn start(client: &Client, new: NewOptimization, json: bool) -> Result<Exit
         "{id} continues if you stop watching; `ringrift optimization show {id}` has its values"
     ));
     watch(client, &id, expect, json).await
+}
+
+/// Prints what the trial of a chess engine has found. The Optimization is accepted, whatever the replies are.
+async fn warn_at_start(client: &Client, id: &str) {
+    for look in 1..=FIRST_LOOKS {
+        let Ok(status) = client.get::<OptimizationStatus>(&path(id)).await else { return };
+        let has_played = status.summary.pairs > 0 || status.run.is_some_and(|run| run.done > 0);
+        if has_played || status.why.is_some() || look == FIRST_LOOKS {
+            return status.warnings.iter().chain(&status.why).for_each(|text| output::note(text));
+        }
+        tokio::time::sleep(LOOK_PAUSE).await;
+    }
 }
 
 async fn watch(

@@ -16,7 +16,7 @@ use super::build::{Built, build};
 use super::cached::Reader;
 use super::claim::Ours;
 use super::dereference::dereference;
-use super::{Kind, StageError, digest, extension, forks, freshness, revision, run_id};
+use super::{Kind, StageError, digest, extension, forks, freshness, ranges, revision, run_id};
 use crate::context::Context;
 use crate::namespaces::{self, ConfirmError};
 use crate::server::{ServerError, in_time, name_of, namespace_of};
@@ -270,6 +270,7 @@ async fn adjust<K: Kind>(
         }
     }
     let run = adjust_budget(object, run, context).await?;
+    let run = ranges::adjust(object, run, context).await?;
     let Some(change) = change(object, &run) else { return Ok(run) };
     if change.suspended == Some(false) {
         let [of_trainer, of_prepare] = pools_of_steps(object, context).await.unwrap_or_default();

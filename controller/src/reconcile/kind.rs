@@ -11,6 +11,7 @@ use ringrift_crds::{Gauntlet, Job, Optimization, Status, Tournament, Training};
 use ringrift_spec::control::Control;
 use ringrift_spec::job::manifest::Placement;
 use ringrift_spec::limits;
+use ringrift_spec::optimization::manifest::Parameter;
 use ringrift_spec::play::manifest::Contestant;
 use ringrift_spec::program::manifest::EnvVar;
 use ringrift_spec::resources::manifest::Resources;
@@ -52,6 +53,11 @@ pub(crate) trait Kind:
     /// The limit of a Gauntlet, which may grow.
     fn pairs_max(&self) -> Option<u32> {
         None
+    }
+
+    /// The parameters of an Optimization, whose ranges may change.
+    fn parameters(&self) -> &[Parameter] {
+        &[]
     }
 
     fn image(&self) -> Option<&String>;
@@ -304,6 +310,10 @@ impl Kind for Optimization {
 
     fn into_manifest(self) -> Manifest {
         Manifest::Optimization(Box::new(self.spec.0))
+    }
+
+    fn parameters(&self) -> &[Parameter] {
+        &self.spec.0.parameters
     }
 
     fn control(&self) -> &Control {

@@ -4,16 +4,22 @@
 //! values. When all pairs are there, one log entry moves the search and forgets the tournament. After the last generation, the
 //! gauntlet `tune.g300.confirm` tests the values against those of the start. [`crate::plan::optimization`] decides these steps.
 
+mod ranges;
 mod search;
 
 use alloc::boxed::Box;
+use alloc::collections::BTreeMap;
 use alloc::format;
+use alloc::string::String;
 use alloc::vec::Vec;
 
 pub use ringrift_spec::optimization::stored::Real;
-pub use ringrift_spec::optimization::stored::{Method, OptimizationSpec, Parameter};
+pub use ringrift_spec::optimization::stored::{
+    DECIMALS_MAX, Method, OptimizationSpec, Parameter, RATES,
+};
 use serde::{Deserialize, Serialize};
 
+pub use self::ranges::NewRange;
 use crate::id::{Owner, QueueName, RunId};
 use crate::run::RunSpec;
 use crate::run::report::Judgement;
@@ -30,7 +36,7 @@ pub struct Optimization {
     pub id: RunId,
     /// The queue of its runs.
     pub queue: QueueName,
-    /// The spec.
+    /// The spec, with the ranges that hold now.
     pub spec: OptimizationSpec,
     /// Grows with every change.
     pub version: u64,
@@ -53,6 +59,12 @@ pub struct Optimization {
     /// The program that has started it, and will disown it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub owner: Option<Owner>,
+    /// The parameters that the engine has narrowed, as a person has given them, by name.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub clamped: BTreeMap<String, Parameter>,
+    /// The reason for which the games of the confirmation prove nothing.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub finding: Option<String>,
 }
 
 /// All that a search has learnt.
@@ -67,6 +79,9 @@ pub struct SearchState {
     pub sums: Vec<Real>,
     /// Games that a side lost by a crash, a hang, an illegal move or on time.
     pub forfeits: u64,
+    /// The values of the last side that lost so; empty if none has.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub forfeiter: Vec<Real>,
 }
 
 /// A change of an Optimization.
@@ -98,6 +113,8 @@ pub enum OptimizationChange {
     Resume,
     /// Forgets it with its run.
     Forget,
+    /// Gives parameters other ranges. If one changes, the present run begins again.
+    SetRanges(Vec<NewRange>),
 }
 
 /// A step of the planner.
@@ -110,6 +127,15 @@ pub enum OptimizationStep {
     Learnt(SearchState),
     /// The last gauntlet has a verdict.
     Judged(Judgement),
+    /// The engine has refused a value, and takes only this range.
+    Clamp(NewRange),
+    /// The last gauntlet has ended without a verdict, and would end so again.
+    Unconfirmed {
+        /// The pairs that show it.
+        pairs: u32,
+        /// The reason.
+        finding: String,
+    },
 }
 
 impl Optimization {
@@ -125,10 +151,18 @@ impl Optimization {
             resumed: Moment(0),
             learnt: 0,
             path: [(0, values.clone())].into(),
-            search: SearchState { values, distribution: Vec::new(), sums: Vec::new(), forfeits: 0 },
+            search: SearchState {
+                values,
+                distribution: Vec::new(),
+                sums: Vec::new(),
+                forfeits: 0,
+                forfeiter: Vec::new(),
+            },
             submitted: None,
             confirmation: None,
             owner: None,
+            clamped: BTreeMap::new(),
+            finding: None,
         }
     }
 

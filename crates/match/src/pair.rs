@@ -95,7 +95,8 @@ fn first_unready(spec: &PairSpec, further: &[Contestant]) -> Option<End> {
             .filter_map(|(engine, contestant)| {
                 engine.and_then(|it| get_ready(it, contestant)).err()
             })
-            .find(|fault| !matches!(fault, Fault::Killed { .. } | Fault::Starved { .. }))?;
+            .filter(|fault| !matches!(fault, Fault::Killed { .. } | Fault::Starved { .. }))
+            .find(|fault| !is_fault_of_values(fault, spec))?;
         Some(End { at_fault: None, ..End::not_ready(0, &fault, 0) })
     })
 }
@@ -156,14 +157,31 @@ fn play_games(
 /// when there is none: those never got ready either. One that can play elsewhere has lost.
 fn unless_it_never_plays(end: End, spec: &PairSpec) -> End {
     let has_failed = end.is_engine_lost && end.ending != Ending::Infrastructure;
-    let never_plays = has_failed && end.at_fault.is_some_and(|player| !can_play(spec, player));
+    let never_plays = has_failed
+        && end.at_fault.is_some_and(|player| {
+            if spec.control.is_some() {
+                !plays_with_some_values(spec)
+            } else {
+                !can_play(spec, &spec.contestants[usize::from(player)])
+            }
+        });
     if never_plays { End { ending: Ending::Infrastructure, ..end } } else { end }
 }
 
+/// Whether an engine that is being tuned has broken down before a game, although it plays here with other values.
+fn is_fault_of_values(fault: &Fault, spec: &PairSpec) -> bool {
+    matches!(fault, Fault::Crash { .. } | Fault::Hang { .. })
+        && spec.control.is_some()
+        && plays_with_some_values(spec)
+}
+
+fn plays_with_some_values(spec: &PairSpec) -> bool {
+    spec.control.iter().chain(&spec.contestants).any(|contestant| can_play(spec, contestant))
+}
+
 /// Whether a contestant makes a move in the usual start position.
-fn can_play(spec: &PairSpec, player: u8) -> bool {
+fn can_play(spec: &PairSpec, contestant: &Contestant) -> bool {
     let Ok(group) = Group::open(niceness(spec)) else { return false };
-    let contestant = &spec.contestants[usize::from(player)];
     let clocks = [Clock::new(contestant.limit, 0).unwrap_or_default(); 2];
     let game = Game::new(spec.rules.variant);
     let deadline = now() + game_budget(spec);
@@ -219,9 +237,13 @@ impl<'a> Players<'a> {
         let mut players = Self::new(spec, engines, group);
         for player in 0..2 {
             let options = &spec.contestants[usize::from(player)].options;
-            players
-                .ask(player, |engine| engine.shake_hands(options))
-                .map_err(|fault| End::not_ready(player, &fault, number))?;
+            players.ask(player, |engine| engine.shake_hands(options)).map_err(|fault| {
+                if is_fault_of_values(&fault, spec) {
+                    End::by_fault(player, &fault)
+                } else {
+                    End::not_ready(player, &fault, number)
+                }
+            })?;
         }
         Ok(players)
     }

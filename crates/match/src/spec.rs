@@ -6,8 +6,8 @@ use ringrift_spec::limits;
 use ringrift_spec::run::validate;
 use ringrift_wire::pair::PairSpec;
 
-/// The texts of a run's contestants fit a payload of the queue; JSON may double them, by escapes.
-const SPEC_BYTES_MAX: usize = 4 * limits::PAYLOAD_BYTES_MAX;
+/// The texts of a run's contestants fit a payload of the queue; JSON may double them, by escapes. A tune's trial has five.
+const SPEC_BYTES_MAX: usize = 16 * limits::PAYLOAD_BYTES_MAX;
 
 /// Why the spec of a pair is invalid.
 #[derive(Debug, thiserror::Error)]

@@ -22,10 +22,10 @@ impl Range {
     /// All numbers.
     pub const ALL: Self = Self { lower: f64::NEG_INFINITY, upper: f64::INFINITY };
 
-    /// `None` unless `lower` is below `upper`.
+    /// `None` unless `lower` is at most `upper`.
     #[must_use]
     pub fn new(lower: f64, upper: f64) -> Option<Self> {
-        (lower < upper).then_some(Self { lower, upper })
+        (lower <= upper).then_some(Self { lower, upper })
     }
 
     /// Maps any number into the range without a jump or a kink, so that a search needs no bounds itself. Numbers well inside stay
@@ -33,6 +33,9 @@ impl Range {
     #[must_use]
     pub fn fold(self, value: f64) -> f64 {
         let Self { lower, upper } = self;
+        if lower >= upper {
+            return lower;
+        }
         let zone = |end: f64| {
             if end.is_finite() {
                 f64::min((upper - lower) / 2.0, fabs(end).max(1.0) / 20.0)

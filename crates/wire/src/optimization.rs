@@ -1,7 +1,9 @@
 //! Optimizations: their spec and their state. `docs/guides/tuning.md` explains them.
 
+use std::collections::BTreeMap;
+
 pub use ringrift_spec::optimization::http::{
-    OptimizationSpec, SearchMethod, TunedEngine, TunedParameter,
+    OptimizationSpec, RATE_DEFAULT, SearchMethod, TunedEngine, TunedParameter,
 };
 use ringrift_spec::words;
 use serde::{Deserialize, Serialize};
@@ -74,6 +76,9 @@ pub struct Confirmation {
     pub elo_lower: Option<i32>,
     /// The upper end.
     pub elo_upper: Option<i32>,
+    /// The reason for which its games prove nothing, such as initial values that lose on time. The verdict is then `inconclusive`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub finding: Option<String>,
 }
 
 /// Reply of `GET /optimizations`.
@@ -95,6 +100,12 @@ pub struct OptimizationStatus {
     pub run: Option<RunStatus>,
     /// Games of the search that a side lost by a crash, a hang, an illegal move or on time.
     pub forfeits: u64,
+    /// The values of the last side that lost so, in words.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub forfeiter: Option<String>,
+    /// One sentence for each range that the engine has narrowed.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
     /// The parameters, in the order of the spec.
     pub parameters: Vec<ParameterStatus>,
 }
@@ -108,11 +119,20 @@ pub struct ParameterStatus {
     pub min: f64,
     /// Its largest value.
     pub max: f64,
+    /// The range that it was given, if the engine takes only the part from `min` to `max`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub clamped_from: Option<[f64; 2]>,
     /// Its step.
     pub step: f64,
+    /// The digits after the point that the engine gets.
+    #[serde(default)]
+    pub decimals: u8,
+    /// Its rate in SPSA.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rate: Option<f64>,
     /// The best guess so far, as the engine gets it.
     pub value: String,
-    /// The Elo of one step up, as a mean over the whole search. Null after too few duels.
+    /// The Elo of one step up, as a mean over the whole search. Null after too few duels, or if its value never differed.
     pub slope: Option<f64>,
     /// Half the width of its 95 % interval.
     pub slope_error: Option<f64>,
@@ -130,13 +150,18 @@ pub struct EarlierValue {
 }
 
 /// Body of `POST /optimizations/{optimization_id}/orders`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(tag = "action", rename_all = "snake_case", deny_unknown_fields)]
 pub enum OptimizationAction {
     /// Starts no new pairs. Running pairs continue.
     Pause {},
     /// Resumes, and retries a failed run immediately.
     Resume {},
+    /// Corrects ranges. If one changes, the present generation is played again.
+    Update {
+        /// The smallest and the largest value, by the name of the parameter.
+        ranges: BTreeMap<String, [f64; 2]>,
+    },
 }
 
 /// Query of `GET /cmaes/status`.

@@ -61,6 +61,10 @@ pub struct PairSpec {
     /// The engine whose speed is compared with `rules.scale_nps`, if it is not the second contestant.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub speed_reference: Option<Contestant>,
+    /// In an Optimization, the engine with its present values; it is also the speed reference. If it or the opponent can play,
+    /// a contestant that crashes or hangs before its first move loses, since its values are at fault and not the machine.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub control: Option<Contestant>,
     /// In self-play, the opening of the second game.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub second: Option<SecondOpening>,
@@ -151,6 +155,7 @@ impl PairSpec {
             time_margin_ms,
             rules,
             speed_reference,
+            control,
             second: _,
             cwd: _,
             upload: _,
@@ -186,6 +191,7 @@ impl PairSpec {
             .iter()
             .chain(trial.iter().flatten())
             .chain(speed_reference)
+            .chain(control)
             .enumerate()
         {
             let path = format!("contestants[{at}]");

@@ -25,6 +25,7 @@ mod steering;
 mod store;
 mod team;
 mod terminal;
+mod tuning;
 mod upload;
 mod usage;
 mod warm;

@@ -82,6 +82,9 @@ pub(super) fn list(OptimizationList { optimizations }: &OptimizationList) {
 pub(super) fn show(status: &OptimizationStatus) {
     summary(&status.summary);
     match (&status.summary.confirmation, &status.why, &status.run) {
+        (Some(Confirmation { verdict, finding: Some(finding), .. }), _, _) => {
+            output::line(&format!("{verdict}: these values cannot be confirmed: {finding}"));
+        }
         (Some(test), _, _) => {
             let judgement = match test.verdict {
                 Verdict::Promote => "passed",
@@ -105,6 +108,10 @@ pub(super) fn show(status: &OptimizationStatus) {
             "{games} of the search ended by a crash, a hang, an illegal move or on time; each counts as a loss"
         ));
     }
+    if let Some(values) = &status.forfeiter {
+        output::line(&format!("the last one was lost with {values}"));
+    }
+    status.warnings.iter().for_each(|warning| output::line(warning));
     let mut table = output::table(&[
         "parameter",
         "start",
@@ -125,7 +132,8 @@ pub(super) fn show(status: &OptimizationStatus) {
 }
 
 fn row(parameter: &ParameterStatus) -> [String; 7] {
-    let ParameterStatus { name, min, max, step, value, slope, slope_error, history } = parameter;
+    let ParameterStatus { name, min, max, step, value, slope, slope_error, history, .. } =
+        parameter;
     let path = &Vec::from_iter(history.iter().map(|EarlierValue { value, pairs: _ }| *value));
     let start = path.first().map(f64::to_string).unwrap_or_default();
     let slope = slope
@@ -162,7 +170,7 @@ pub(super) fn concerns(status: &OptimizationStatus) -> Concerns<'_> {
         && !status.why.iter().any(|why| why.starts_with(USED_UP)))
     .then(|| format!("{id} is paused; type `ringrift optimization resume {id}`"));
     Concerns {
-        troubles: status.why.iter().cloned().chain(paused).collect(),
+        troubles: status.warnings.iter().chain(&status.why).cloned().chain(paused).collect(),
         runs: status.run.as_slice(),
     }
 }

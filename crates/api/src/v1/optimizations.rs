@@ -8,7 +8,7 @@ use axum::extract::{Path, State};
 use ringrift_core::command::Command;
 use ringrift_core::id::RunId;
 use ringrift_core::machine::Machine;
-use ringrift_core::optimization::{Method, Optimization, OptimizationChange};
+use ringrift_core::optimization::{Method, NewRange, Optimization, OptimizationChange};
 use ringrift_core::plan::optimization::OptimizationPlan;
 use ringrift_node::requests::failure::Failure;
 use ringrift_node::requests::session::SessionSlot;
@@ -57,7 +57,10 @@ pub(crate) fn status(requests: &Requests, id: &RunId) -> Result<OptimizationStat
     let why = requests.step_problem(id).or(why);
     let summary = convert::optimization::summary(&it);
     let parameters = convert::optimization::parameters(&it);
-    Ok(OptimizationStatus { summary, why, run, forfeits: it.search.forfeits, parameters })
+    let forfeits = it.search.forfeits;
+    let forfeiter = (!it.search.forfeiter.is_empty()).then(|| it.in_words(&it.search.forfeiter));
+    let warnings = convert::optimization::warnings(&it);
+    Ok(OptimizationStatus { summary, why, run, forfeits, forfeiter, warnings, parameters })
 }
 
 async fn steer(
@@ -134,7 +137,7 @@ pub(crate) async fn show(
     status(&requests, &id).map(Json)
 }
 
-/// Pauses or resumes an Optimization.
+/// Pauses or resumes an Optimization, or corrects its ranges.
 #[utoipa::path(
     post, path = "/optimizations/{optimization_id}/orders", operation_id = "optimization_order", tag = "optimizations",
     params(("optimization_id" = String, Path, description = "The Optimization.")),
@@ -151,6 +154,11 @@ pub(crate) async fn order(
     let change = match action {
         OptimizationAction::Pause {} => OptimizationChange::Pause,
         OptimizationAction::Resume {} => OptimizationChange::Resume,
+        OptimizationAction::Update { ranges } => {
+            let range =
+                |(name, ends): (String, [f64; 2])| NewRange { name, ends: ends.map(Into::into) };
+            OptimizationChange::SetRanges(ranges.into_iter().map(range).collect())
+        }
     };
     steer(&requests, session, &id, change).await?;
     summary(&requests, &id).await

@@ -401,10 +401,15 @@ fn of_optimization(change: &OptimizationChange) -> u16 {
             since(FORMAT_WITH_REACTIONS, owner.is_some()).max(spec.format())
         }
         OptimizationChange::Step { started: _, version: _, step } => match step {
-            OptimizationStep::Submit(_)
-            | OptimizationStep::Learnt(_)
-            | OptimizationStep::Judged(_) => FORMAT_WITH_TRAINING,
+            OptimizationStep::Submit(_) | OptimizationStep::Judged(_) => FORMAT_WITH_TRAINING,
+            OptimizationStep::Learnt(search) => {
+                since(FORMAT_12, !search.forfeiter.is_empty()).max(FORMAT_WITH_TRAINING)
+            }
+            OptimizationStep::Clamp(_) | OptimizationStep::Unconfirmed { pairs: _, finding: _ } => {
+                FORMAT_12
+            }
         },
+        OptimizationChange::SetRanges(_) => FORMAT_12,
         OptimizationChange::Pause | OptimizationChange::Resume | OptimizationChange::Forget => {
             FORMAT_WITH_TRAINING
         }

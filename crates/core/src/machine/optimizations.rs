@@ -11,7 +11,8 @@ use crate::id::{Owner, QueueName, RunId};
 use crate::limits;
 use crate::optimization::{Optimization, OptimizationChange, OptimizationSpec, OptimizationStep};
 use crate::plan::optimization::{self, OptimizationPlan};
-use crate::run::{Run, RunOutcome};
+use crate::run::report::Judgement;
+use crate::run::{Run, RunOutcome, Verdict};
 use crate::time::Moment;
 
 const ID: &str = "optimization_id";
@@ -33,7 +34,15 @@ impl Machine {
     #[must_use]
     pub fn plan_optimization(&self, optimization: &Optimization, now: Moment) -> OptimizationPlan {
         let find = |id: &RunId| self.run(id);
-        optimization::plan(optimization, &self.runs_for(&optimization.queue, now, &find))
+        let runs = self.runs_for(&optimization.queue, now, &find);
+        optimization::plan(optimization, &runs, self.facts.format)
+    }
+
+    /// The Optimization whose present run this is.
+    #[must_use]
+    pub fn optimization_of(&self, run: &Run) -> Option<&Optimization> {
+        let parent = self.facts.optimizations.get(self.parent_of(&run.id)?)?;
+        (parent.submitted == Some(run.submitted)).then_some(&**parent)
     }
 
     pub(super) fn change_optimization(
@@ -65,6 +74,23 @@ impl Machine {
                     });
                 }
                 self.step_optimization(&mut changed, &run, step)?;
+                changed
+            }
+            OptimizationChange::SetRanges(ranges) => {
+                let (mut changed, run) = known?;
+                let mut has_changed = false;
+                for range in ranges {
+                    has_changed |= changed
+                        .set_range(range)
+                        .map_err(|error| invalid(error.field, error.problem))?;
+                }
+                if !has_changed {
+                    return Ok(Reply::Done);
+                }
+                if changed.confirmation.is_some() {
+                    return Err(invalid(ID, "is complete, so its ranges cannot change"));
+                }
+                self.drop_child(&run, changed.submitted.take());
                 changed
             }
             OptimizationChange::Pause => {
@@ -119,25 +145,25 @@ impl Machine {
         if let Some(owner) = &optimization.owner {
             return Err(invalid(ID, format!("belongs to {owner}; delete its object")));
         }
-        self.drop_child(run, *submitted);
+        self.drop_optimization(id, run, *submitted);
+        Ok(Reply::Done)
+    }
+
+    fn drop_optimization(&mut self, id: &RunId, run: &RunId, submitted: Option<Moment>) {
+        self.drop_child(run, submitted);
         self.forget_run_usage(id);
         self.facts.optimizations.remove(id);
         self.facts.outputs.remove(id);
         self.facts.provenance.forget(id);
         self.facts.pins.remove(id);
-        Ok(Reply::Done)
+        self.facts.playing_times.forget(id);
     }
 
     /// Forgets an Optimization that has an owner, also while it runs.
     pub(super) fn disown_optimization(&mut self, id: &RunId) {
         let owned = self.facts.optimizations.get(id).filter(|it| it.owner.is_some());
         if let Some((run, submitted)) = owned.and_then(|it| Some((it.run_id()?, it.submitted))) {
-            self.drop_child(&run, submitted);
-            self.forget_run_usage(id);
-            self.facts.optimizations.remove(id);
-            self.facts.outputs.remove(id);
-            self.facts.provenance.forget(id);
-            self.facts.pins.remove(id);
+            self.drop_optimization(id, &run, submitted);
         }
     }
 
@@ -156,15 +182,28 @@ impl Machine {
                 self.drop_child(run, changed.submitted.take());
                 changed.learn(search.clone());
             }
-            OptimizationStep::Judged(test) => {
-                changed.confirmation = Some(*test);
-                self.record(Event::OptimizationEnded {
-                    optimization: changed.id.clone(),
-                    verdict: test.verdict,
-                });
+            OptimizationStep::Clamp(range) => {
+                changed.clamp(range).map_err(|error| invalid(error.field, error.problem))?;
+                self.drop_child(run, changed.submitted.take());
+            }
+            OptimizationStep::Judged(test) => self.complete_optimization(changed, *test),
+            OptimizationStep::Unconfirmed { pairs, finding } => {
+                changed.finding = Some(finding.clone());
+                let test =
+                    Judgement { verdict: Verdict::Inconclusive, pairs: *pairs, elo: [None; 3] };
+                self.complete_optimization(changed, test);
             }
         }
         Ok(())
+    }
+
+    fn complete_optimization(&mut self, changed: &mut Optimization, test: Judgement) {
+        changed.confirmation = Some(test);
+        self.facts.playing_times.forget(&changed.id);
+        self.record(Event::OptimizationEnded {
+            optimization: changed.id.clone(),
+            verdict: test.verdict,
+        });
     }
 
     fn start_optimization(
@@ -177,8 +216,8 @@ impl Machine {
         if let Some(known) = self.facts.optimizations.get(id) {
             let mut given = OptimizationSpec { braces: known.spec.braces, ..spec.clone() };
             given.play.adopt_defaults_of(&known.spec.play);
-            let is_same = known.queue == *queue && known.spec == given;
-            let problem = "belongs to an Optimization with another spec. Choose another id, or pause and forget that one";
+            let is_same = known.queue == *queue && known.given_spec() == given;
+            let problem = "belongs to an Optimization with another spec. Choose another id, or pause and forget that one; `ringrift optimization update` changes its ranges";
             return is_same
                 .then_some(Reply::RunAccepted { fresh: false })
                 .ok_or_else(|| invalid(ID, problem));

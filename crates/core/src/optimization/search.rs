@@ -2,7 +2,8 @@
 //! lost pair or a whole failed generation is played again with the same values.
 
 use alloc::boxed::Box;
-use alloc::vec;
+use alloc::format;
+use alloc::string::String;
 use alloc::vec::Vec;
 
 use ringrift_spec::optimization::stored::Use;
@@ -12,6 +13,7 @@ use ringrift_stats::tuning::spsa::{self, Schedule, Spsa};
 use ringrift_stats::tuning::{Range, cma};
 
 use super::{Method, Optimization, Real, SearchState};
+use crate::run::Contestant;
 use crate::run::RunSpec;
 
 /// The standard deviation of the first generation of CMA-ES, in steps. SPSA begins with changes of about the same size.
@@ -20,6 +22,8 @@ const CMA_STEPS_FIRST: f64 = 2.5;
 const CMA_STEPS_MIN: f64 = 1.0;
 /// In that average, generation g has about the weight g to this power: the first half of a search counts for an eighth.
 const AVERAGE_POWER: f64 = 2.0;
+/// Values that one sentence names.
+const VALUES_NAMED_MAX: usize = 12;
 
 enum Search {
     Spsa(Spsa),
@@ -46,6 +50,38 @@ impl Optimization {
         })
     }
 
+    /// The engine with the present values.
+    #[must_use]
+    pub fn control(&self) -> Contestant {
+        self.spec.contestant("present".into(), &floats(&self.search.values))
+    }
+
+    /// The values of both sides of a duel in the present generation.
+    pub(crate) fn values_in(&self, duel: usize) -> Option<[Vec<Real>; 2]> {
+        let sides = self.duels(&self.restored()?).into_iter().nth(duel)?;
+        Some(sides.map(|values| reals(&values)))
+    }
+
+    /// Values for people, such as `Divisor=0, Margin=17`. Of many, it names those at an end of their range first.
+    #[must_use]
+    pub fn in_words(&self, values: &[Real]) -> String {
+        let mut all = Vec::from_iter(self.spec.parameters.iter().zip(values));
+        if all.len() > VALUES_NAMED_MAX {
+            all.sort_by_key(|(parameter, value)| {
+                parameter.is_fixed() || ![parameter.min, parameter.max].contains(value)
+            });
+        }
+        let named = all.iter().take(VALUES_NAMED_MAX);
+        let named = named.map(|(parameter, value)| {
+            format!("{}={}", parameter.name, parameter.text(value.get()))
+        });
+        let named = Vec::from_iter(named).join(", ");
+        match all.len().saturating_sub(VALUES_NAMED_MAX) {
+            0 => named,
+            more => format!("{named} and {more} more"),
+        }
+    }
+
     /// The search after the present generation, which had these pairs in its duels; `None` unless it has all of them.
     #[must_use]
     pub fn search_after(&self, results: &[Pentanomial], forfeits: u64) -> Option<SearchState> {
@@ -67,6 +103,7 @@ impl Optimization {
             distribution: reals(&distribution),
             sums: reals(slopes.state()),
             forfeits: self.search.forfeits.saturating_add(forfeits),
+            forfeiter: self.search.forfeiter.clone(),
         })
     }
 
@@ -111,7 +148,11 @@ impl Optimization {
         let Method::Spsa { rate } = spec.method else {
             let strategy = cma::Strategy::new(size, spec.duels as usize, true)?;
             let search = match self.learnt {
-                0 => cma::Search::new(strategy, vec![0.0; size], CMA_STEPS_FIRST, seed),
+                0 => {
+                    let values = spec.parameters.iter().zip(&self.search.values);
+                    let mean = values.map(|(parameter, value)| parameter.steps_to(value.get()));
+                    cma::Search::new(strategy, mean.collect(), CMA_STEPS_FIRST, seed)
+                }
                 told => {
                     cma::Search::resume(strategy, seed, told, &floats(&self.search.distribution))
                 }
@@ -124,7 +165,7 @@ impl Optimization {
                 value: value.get(),
                 range,
                 last_change: it.step.get(),
-                last_rate: rate.get(),
+                last_rate: it.rate.unwrap_or(rate).get(),
             })
         });
         let schedule = Schedule::new(spec.pairs(spec.generations));

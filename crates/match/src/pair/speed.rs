@@ -24,7 +24,8 @@ pub(super) fn scaled(spec: &PairSpec, warnings: &mut Vec<String>) -> Result<Pair
     if spec.contestants.iter().all(|it| matches!(it.limit, Limit::Nodes(_) | Limit::Depth(_))) {
         return Ok(scaled);
     }
-    let engine = spec.speed_reference.as_ref().unwrap_or(&spec.contestants[1]);
+    let engine =
+        spec.speed_reference.as_ref().or(spec.control.as_ref()).unwrap_or(&spec.contestants[1]);
     let name = &engine.name;
     let measured = measure(spec, engine)?;
     let most = u64::from(CLOCK_SCALE_MAX);

@@ -26,6 +26,7 @@ pub struct OptimizationSpec {
     /// The engine.
     pub engine: TunedEngine,
     /// Its parameters: at most 1,024 for SPSA, and 64 for CMA-ES.
+    #[serde(default)]
     pub parameters: Vec<TunedParameter>,
     /// The pairs of the whole search. They are rounded up to whole generations.
     pub pairs: u32,
@@ -83,7 +84,7 @@ pub struct TunedParameter {
     pub start: f64,
     /// Its smallest value.
     pub min: f64,
-    /// Its largest value.
+    /// Its largest value. If it equals `min`, the parameter is fixed.
     pub max: f64,
     /// A change that is worth a few Elo. The default is a twentieth of the range.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -91,10 +92,14 @@ pub struct TunedParameter {
     /// The digits after the point that the engine gets, at most 6. By default it gets whole numbers.
     #[serde(default)]
     pub decimals: u8,
+    /// For SPSA: its own rate, instead of that of the spec.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rate: Option<f64>,
 }
 
-/// The defaults of fishtest: the last rate of SPSA, and the steps in a parameter's range.
-const RATE_DEFAULT: f64 = 0.002;
+/// fishtest's default for the last rate of SPSA.
+pub const RATE_DEFAULT: f64 = 0.002;
+/// Its default for the steps in a parameter's range.
 const STEPS_OF_RANGE: f64 = 20.0;
 /// Duels of a generation, and pairs of a duel. CMA-ES needs many duels, since noise decides most ranks.
 const SPSA_SIZES: (u32, u32) = (32, 1);
@@ -154,7 +159,7 @@ pub fn spec(
 }
 
 fn parameter(parameter: TunedParameter) -> Parameter {
-    let TunedParameter { name, start, min, max, step, decimals } = parameter;
+    let TunedParameter { name, start, min, max, step, decimals, rate } = parameter;
     let step =
         step.unwrap_or_else(|| ((max - min) / STEPS_OF_RANGE).max(Parameter::step_min(decimals)));
     Parameter {
@@ -164,5 +169,6 @@ fn parameter(parameter: TunedParameter) -> Parameter {
         max: max.into(),
         step: step.into(),
         decimals,
+        rate: rate.map(Into::into),
     }
 }

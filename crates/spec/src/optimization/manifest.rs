@@ -110,10 +110,10 @@ pub struct Parameter {
     /// Its initial value.
     #[schemars(schema_with = "decimal")]
     pub start: Amount,
-    /// Its smallest value.
+    /// Its smallest value. Mutable.
     #[schemars(schema_with = "decimal")]
     pub min: Amount,
-    /// Its largest value.
+    /// Its largest value. If it equals `min`, the parameter is fixed. Mutable.
     #[schemars(schema_with = "decimal")]
     pub max: Amount,
     /// A change that is worth a few Elo. The default is a twentieth of the range.
@@ -124,6 +124,10 @@ pub struct Parameter {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 0, max = 6))]
     pub decimals: Option<u8>,
+    /// For SPSA: its own rate, instead of that of the spec.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "decimal")]
+    pub rate: Option<Amount>,
 }
 
 fn decimal(_: &mut SchemaGenerator) -> Schema {
@@ -170,8 +174,10 @@ impl OptimizationSpec {
 }
 
 impl Parameter {
-    fn into_http(self) -> Converted<http::TunedParameter> {
-        let Self { name, start, min, max, step, decimals } = self;
+    /// # Errors
+    /// For a value that is no number.
+    pub fn into_http(self) -> Converted<http::TunedParameter> {
+        let Self { name, start, min, max, step, decimals, rate } = self;
         Ok(http::TunedParameter {
             name,
             start: start.decimal("start")?,
@@ -179,6 +185,7 @@ impl Parameter {
             max: max.decimal("max")?,
             step: step.map(|it| it.decimal("step")).transpose()?,
             decimals: decimals.unwrap_or(0),
+            rate: rate.map(|rate| rate.decimal("rate")).transpose()?,
         })
     }
 }

@@ -1,6 +1,7 @@
 //! The spec of an Optimization, its check, and the specs of its runs.
 
 use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
 
 use ringrift_stats::chance::Chance;
 use ringrift_stats::tuning::Range;
@@ -9,7 +10,9 @@ use serde::{Deserialize, Serialize};
 use crate::check::{Checked, SpecError, quoted, refuse_if, within};
 use crate::data::DataWord;
 use crate::data::placement::Placement;
-use crate::format::{FORMAT_10, FORMAT_WITH_TRAINING, OPTIONS_OF_FORMAT_9_MAX, newest, since};
+use crate::format::{
+    FORMAT_10, FORMAT_12, FORMAT_WITH_TRAINING, OPTIONS_OF_FORMAT_9_MAX, newest, since,
+};
 use crate::gauntlet::stored::{GauntletSpec, Stop};
 use crate::limits;
 use crate::play::stored::{Contestant, Openings, Play};
@@ -20,8 +23,10 @@ use crate::run::validate::pair;
 use crate::tournament::stored::TournamentSpec;
 
 /// Digits after the point, and the largest value. With both, a value has the 15 digits that a float keeps.
-const DECIMALS_MAX: u8 = 6;
+pub const DECIMALS_MAX: u8 = 6;
 const VALUE_MAX: f64 = 1e9;
+/// The rates of SPSA. At the largest, one net win moves a value by a whole step.
+pub const RATES: RangeInclusive<f64> = 1e-6..=1.0;
 /// CMA-ES needs a better and a worse half of its duels.
 const CMA_DUELS_MIN: u32 = 4;
 
@@ -78,6 +83,9 @@ pub struct Parameter {
     pub step: Real,
     /// The digits after the point that the engine gets.
     pub decimals: u8,
+    /// For SPSA, its own rate.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rate: Option<Real>,
 }
 
 /// The uses of chance. Each has a seed of its own.
@@ -119,11 +127,13 @@ impl Parameter {
         ((cut - f64::from(cut > raised)) / scale).max(self.min.get()).min(self.max.get())
     }
 
+    /// Whether its range has only one value.
+    #[must_use]
+    pub fn is_fixed(&self) -> bool {
+        self.min.get() >= self.max.get()
+    }
+
     fn validate(&self) -> Checked {
-        let start = Real::get(self.start);
-        let min = Real::get(self.min);
-        let max = Real::get(self.max);
-        let step = Real::get(self.step);
         let is_plain = !self.name.contains(|it: char| it.is_control() || "{}".contains(it));
         refuse_if(
             !is_plain || !(1..=limits::NAME_BYTES_MAX).contains(&self.name.len()),
@@ -137,20 +147,53 @@ impl Parameter {
             },
         )?;
         within("decimals", self.decimals, 0..=DECIMALS_MAX)?;
+        self.validate_range()?;
+        let min = self.min.get();
+        let max = self.max.get();
+        within("start", self.start.get(), min..=max)?;
+        self.validate_digits("start", self.start.get())?;
+        if let Some(rate) = self.rate {
+            within("rate", rate.get(), RATES)?;
+        }
+        let largest = if self.is_fixed() { VALUE_MAX } else { max - min };
+        within("step", self.step.get(), Self::step_min(self.decimals)..=largest)
+    }
+
+    /// Checks the part that may change while the search runs.
+    ///
+    /// # Errors
+    /// The first fault, with its field.
+    pub fn validate_range(&self) -> Checked {
+        let min = self.min.get();
+        let max = self.max.get();
         within("min", min, -VALUE_MAX..=VALUE_MAX)?;
         within("max", max, -VALUE_MAX..=VALUE_MAX)?;
-        refuse_if(min >= max, "max", || format!("must be above min ({min}), but is {max}"))?;
-        within("start", start, min..=max)?;
-        let any = Self { min: (-VALUE_MAX).into(), max: VALUE_MAX.into(), ..self.clone() };
-        for (field, value) in [("start", start), ("min", min), ("max", max)] {
-            refuse_if(any.rounded(value, 0.5).total_cmp(&(value + 0.0)).is_ne(), field, || {
+        refuse_if(min > max, "max", || format!("must not be below min ({min}), but is {max}"))?;
+        self.validate_digits("min", min)?;
+        self.validate_digits("max", max)
+    }
+
+    fn unbounded(&self) -> Self {
+        Self { min: (-VALUE_MAX).into(), max: VALUE_MAX.into(), ..self.clone() }
+    }
+
+    fn validate_digits(&self, field: &str, value: f64) -> Checked {
+        refuse_if(
+            self.unbounded().rounded(value, 0.5).total_cmp(&(value + 0.0)).is_ne(),
+            field,
+            || {
                 format!(
                     "is {value}, which has more than {} digits after the point; set decimals",
                     self.decimals
                 )
-            })?;
-        }
-        within("step", step, Self::step_min(self.decimals)..=max - min)
+            },
+        )
+    }
+
+    /// The steps from the start to a value.
+    #[must_use]
+    pub fn steps_to(&self, value: f64) -> f64 {
+        (value - self.start.get()) / self.step.get()
     }
 
     /// The value that lies so many steps from the start, folded into the range.
@@ -191,10 +234,14 @@ impl OptimizationSpec {
     }
 
     /// The engine with these values. A parameter that its command does not use becomes an option.
-    fn contestant(&self, name: String, values: &[f64]) -> Contestant {
+    #[must_use]
+    pub fn contestant(&self, name: String, values: &[f64]) -> Contestant {
+        let texts = self.parameters.iter().zip(values).map(|(it, value)| it.text(*value));
+        self.contestant_with(name, texts.collect())
+    }
+
+    fn contestant_with(&self, name: String, texts: Vec<String>) -> Contestant {
         let mut engine = Contestant { name, ..self.engine.clone() };
-        let texts: Vec<String> =
-            self.parameters.iter().zip(values).map(|(it, value)| it.text(*value)).collect();
         let names = self.names();
         let mut used = Vec::new();
         for word in &mut engine.argv {
@@ -242,10 +289,28 @@ impl OptimizationSpec {
     pub fn gauntlet(&self, values: &[f64]) -> RunSpec {
         RunSpec::Gauntlet(GauntletSpec {
             candidate: self.contestant("tuned".into(), values),
-            baselines: vec![self.contestant("start".into(), &self.each(|it| it.start))],
+            baselines: vec![self.untuned()],
             play: self.play_of(0),
             stop: self.confirm.clone(),
         })
+    }
+
+    /// The engine with the values of the start, even where a corrected range leaves them out.
+    fn untuned(&self) -> Contestant {
+        let texts = self
+            .parameters
+            .iter()
+            .map(|parameter| parameter.unbounded().text(parameter.start.get()));
+        self.contestant_with("start".into(), texts.collect())
+    }
+
+    /// The engine with the smallest values, and with the largest.
+    #[must_use]
+    pub fn extremes(&self) -> [Contestant; 2] {
+        [
+            self.contestant("min".into(), &self.each(|parameter| parameter.min)),
+            self.contestant("max".into(), &self.each(|parameter| parameter.max)),
+        ]
     }
 
     fn each(&self, field: impl Fn(&Parameter) -> Real) -> Vec<f64> {
@@ -286,14 +351,16 @@ impl OptimizationSpec {
                         "must be unique, but {} is an option or a parameter already",
                         quoted(&parameter.name)
                     )
-                })
+                })?;
+                let has_unused_rate = self.method == Method::Cma && parameter.rate.is_some();
+                refuse_if(has_unused_rate, "rate", || "needs method: spsa".to_owned())
             });
             checked.map_err(|it| {
                 SpecError::new(format!("parameters[{at}].{}", it.field), it.problem)
             })?;
         }
         let fewest = match self.method {
-            Method::Spsa { rate } => within("rate", rate.get(), 1e-6..=1.0).map(|()| 1)?,
+            Method::Spsa { rate } => within("rate", rate.get(), RATES).map(|()| 1)?,
             Method::Cma => CMA_DUELS_MIN,
         };
         within("duels", self.duels, fewest..=limits::DUELS_MAX)?;
@@ -347,8 +414,11 @@ impl OptimizationSpec {
             confirm,
             braces,
         } = self;
-        let of_parameter =
-            |Parameter { name: _, start: _, min: _, max: _, step: _, decimals: _ }: &Parameter| 1;
+        let of_parameter = |parameter: &Parameter| {
+            let Parameter { name: _, start: _, min: _, max: _, step: _, decimals: _, rate } =
+                parameter;
+            since(FORMAT_12, rate.is_some() || parameter.is_fixed())
+        };
         newest([
             match method {
                 Method::Spsa { rate: _ } | Method::Cma => FORMAT_WITH_TRAINING,

@@ -133,7 +133,7 @@ impl Search {
         })
     }
 
-    /// All that it has learnt, for [`Self::resume`].
+    /// All that it has learnt, for [`Self::resume`]. It begins with the mean.
     #[must_use]
     pub fn state(&self) -> Vec<f64> {
         let rows =

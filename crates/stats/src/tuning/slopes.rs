@@ -35,6 +35,11 @@ fn cells(size: usize) -> impl Iterator<Item = (usize, usize)> {
     (0..size).flat_map(move |row| (first(row)..=row).map(move |column| (row, column)))
 }
 
+/// All sums of a parameter that never differed are 0, so any divisor will do.
+fn or_one(square: f64) -> f64 {
+    if square > 0.0 { square } else { 1.0 }
+}
+
 impl Slopes {
     /// Goes on from an earlier [`Self::state`]. An empty one has no duel yet. `None` if it has another number of parameters.
     #[must_use]
@@ -60,8 +65,8 @@ impl Slopes {
         self.sums.iter_mut().zip(terms).for_each(|(sum, term)| *sum += term);
     }
 
-    /// For each parameter, the Elo of one unit and half the width of its 95 % interval. `None` after too few duels, or if a
-    /// parameter never differed.
+    /// For each parameter, the Elo of one unit and half the width of its 95 % interval. Both are 0 if the parameter never
+    /// differed. `None` after too few duels.
     ///
     /// The errors allow for scores that vary more in some duels than in others. They count the effects of all parameters as
     /// noise, so they are a little too large.
@@ -73,8 +78,9 @@ impl Slopes {
         let (squares, noise) = triangles.split_at(triangles.len() / 2);
         if size > JOINT_PARAMETERS_MAX {
             let fits = leads.iter().zip(squares).zip(noise).map(|((lead, square), noise)| {
-                (*duels >= DUELS_MIN as f64 && *square > 0.0)
-                    .then(|| [*lead, Z95 * sqrt(*noise)].map(|sum| sum / square * ELO_OF_SCORE))
+                (*duels >= DUELS_MIN as f64).then(|| {
+                    [*lead, Z95 * sqrt(*noise)].map(|sum| sum / or_one(*square) * ELO_OF_SCORE)
+                })
             });
             return fits.collect();
         }
@@ -90,7 +96,9 @@ impl Slopes {
             }
             matrix
         };
-        let inverse = symmetric(squares).inverse()?;
+        let mut squares = symmetric(squares);
+        (0..size).for_each(|row| squares[(row, row)] = or_one(squares[(row, row)]));
+        let inverse = squares.inverse()?;
         let noise = symmetric(noise);
         let one = |weights: &[f64]| {
             let variance: f64 =

@@ -19,7 +19,8 @@ fn folding_stays_in_the_range_and_makes_no_jump() {
         assert!(folded.windows(2).all(|two| (two[1] - two[0]).abs() < 0.010_001), "{range:?}");
     }
     assert_eq!((Range::ALL.fold(-7.5), Range::new(0.0, 1.0).unwrap().fold(0.5)), (-7.5, 0.5));
-    assert_eq!((Range::new(1.0, 1.0), Range::new(f64::NAN, 1.0)), (None, None));
+    assert_eq!(Range::new(1.0, 1.0).map(|point| point.fold(7.0)), Some(1.0));
+    assert_eq!((Range::new(2.0, 1.0), Range::new(f64::NAN, 1.0)), (None, None));
 }
 
 #[test]

@@ -12,7 +12,8 @@ use crate::parts::{Fact, Part};
 /// The page. `run` is the same Optimization as a run.
 #[must_use]
 pub fn page(status: &OptimizationStatus, run: &RunStatus, made: Made) -> Page {
-    let OptimizationStatus { summary, why, run: child, forfeits, parameters } = status;
+    let OptimizationStatus { summary, why, run: child, forfeits, forfeiter, warnings, parameters } =
+        status;
     let played =
         format!("{} of {}", count(summary.pairs.into()), amount(summary.pairs_max.into(), "pair"));
     let answer = match (summary.confirmation.as_ref().map(|test| &test.verdict), &summary.phase) {
@@ -35,7 +36,13 @@ pub fn page(status: &OptimizationStatus, run: &RunStatus, made: Made) -> Page {
             format!("{} after {}", interval(elo, lower, upper), amount(test.pairs.into(), "pair")),
         )
     }));
-    facts.extend((*forfeits > 0).then(|| Fact::new("Forfeited", amount(*forfeits, "game"), "")));
+    if *forfeits > 0 {
+        let values = forfeiter.as_ref().map(|values| format!("last with {values}"));
+        facts.push(Fact::new("Forfeited", amount(*forfeits, "game"), values.unwrap_or_default()));
+    }
+    let finding = summary.confirmation.as_ref().and_then(|test| test.finding.as_ref());
+    let remarks =
+        Vec::from_iter(finding.into_iter().chain(why).chain(warnings).map(String::as_str));
     let columns = [
         ("Parameter", ""),
         ("Value", "n"),
@@ -45,14 +52,14 @@ pub fn page(status: &OptimizationStatus, run: &RunStatus, made: Made) -> Page {
         ("Elo per step up", "n m"),
     ];
     let table = Table::new(columns, parameters.iter().map(parameter)).slim();
-    run::head(run, answer, why.clone().unwrap_or_default(), made)
+    run::head(run, answer, remarks.join("; "), made)
         .with([Part::Bar(percent(part(run.done, run.total))), Part::Facts(facts)])
         .with(table.under("Parameters", "Elo with 95 % confidence intervals"))
         .with(run::table(child.iter(), made).under("Latest run", ""))
 }
 
 fn parameter(it: &ParameterStatus) -> [Cell; 6] {
-    let ParameterStatus { name, min, max, step, value, slope, slope_error, history } = it;
+    let ParameterStatus { name, min, max, step, value, slope, slope_error, history, .. } = it;
     let initial = history.first().map(|it| it.value.to_string());
     let slope =
         slope.zip(*slope_error).map(|(elo, error)| format!("{} ± {error:.1}", signed(elo, 1)));

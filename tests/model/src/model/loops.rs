@@ -5,7 +5,10 @@
 
 use ringrift_core::event::{Event, TrainingNews};
 use ringrift_core::id::{QueueName, RunId};
-use ringrift_core::optimization::{OptimizationChange, OptimizationSpec, OptimizationStep};
+use ringrift_core::optimization::{
+    NewRange, OptimizationChange, OptimizationSpec, OptimizationStep,
+};
+use ringrift_core::run::Verdict;
 use ringrift_core::training::{Finding, TrainingChange, TrainingSpec, TrainingState, TrainingStep};
 
 use super::{Answer, INVALID, Model};
@@ -40,6 +43,21 @@ impl Loop {
 
     pub(crate) fn is_training(&self) -> bool {
         matches!(self.start, Some((_, _, Spec::Training(_))))
+    }
+
+    /// `None` if a range has no parameter, or no value.
+    fn with_ranges(&self, ranges: &[NewRange]) -> Option<Self> {
+        let mut changed = self.clone();
+        let Some((_, _, Spec::Optimization(spec))) = &mut changed.start else { return None };
+        for NewRange { name, ends: [min, max] } in ranges {
+            let parameter = spec.parameters.iter_mut().find(|parameter| parameter.name == *name)?;
+            if min.get() > max.get() {
+                return None;
+            }
+            parameter.min = *min;
+            parameter.max = *max;
+        }
+        Some(changed)
     }
 
     fn enter(&mut self, state: TrainingState) -> Option<(u32, TrainingNews)> {
@@ -192,6 +210,23 @@ impl Model {
                     verdict: test.verdict,
                 });
             }
+            O::Step { step: OptimizationStep::Unconfirmed { .. }, .. } => {
+                row.is_complete = true;
+                let verdict = Verdict::Inconclusive;
+                self.tell(Event::OptimizationEnded { optimization: id.clone(), verdict });
+            }
+            // The model keeps the ranges that a person has given.
+            O::Step { step: OptimizationStep::Clamp(range), .. } => {
+                let any = NewRange { ends: [range.ends[0]; 2], ..range.clone() };
+                if row.with_ranges(&[any]).is_none() {
+                    return INVALID;
+                }
+            }
+            O::SetRanges(ranges) => match row.with_ranges(ranges) {
+                Some(changed) if changed.start == row.start => return Answer::Done,
+                Some(changed) if !row.is_complete => *row = changed,
+                Some(_) | None => return INVALID,
+            },
             _ => panic!("the model lacks {change:?}"),
         }
         self.loops[at].version += 1;

@@ -23,6 +23,56 @@ pub(crate) fn training(more: Value) -> Value {
     spec
 }
 
+async fn a_range_changes_and_a_verdict_is_required(world: &World) -> Checked<()> {
+    let search = |start: u32, max: u32| {
+        json!({
+            "engine": { "command": ["engine"], "limit": { "nodes": 1 } }, "pairs": 4, "duels": 2,
+            "parameters": [{ "name": "c", "start": start, "min": 0, "max": max }],
+            "play": { "runner": { "command": ["/bin/sleep", "3600"] } }, "resources": { "cpu": "999" },
+        })
+    };
+    apply(world, "Optimization", "narrowed", search(5, 90)).await?;
+    let object = world
+        .wait("rro/narrowed", "has begun", SOON, |object| object["status"]["results"]["c"] == "5")
+        .await?;
+    let refused = apply(world, "Optimization", "narrowed", search(6, 90)).await;
+    assert!(refused.is_err_and(|error| error.to_string().contains("except for min and max")));
+    let mut fixed = search(5, 5);
+    fixed["parameters"][0]["min"] = json!(5);
+    apply(world, "Optimization", "narrowed", fixed).await?;
+    world
+        .wait("rro/narrowed", "has its range", SOON, |object| {
+            object["status"]["observedGeneration"] == 2
+        })
+        .await?;
+    let path = format!("/optimizations/{}", world.run(&object).await?.run_id);
+    let status: Value = world.agent.client.get(&path).await?;
+    assert_eq!(status["parameters"][0]["max"], 5.0, "{status}");
+    world.api.kubectl(&["delete", "--namespace", USERS, "rro/narrowed"]).await?;
+
+    let side = |name| json!({ "name": name, "command": ["engine"], "limit": { "nodes": 1 } });
+    let losing = RUNNER.replace("win", "loss");
+    let test = json!({
+        "candidate": side("new"), "baselines": [side("old")],
+        "play": { "runner": { "command": ["/bin/sh", "-c", losing] } },
+    });
+    let after = |kind| {
+        let after = json!([{ "kind": kind, "name": "stc", "verdict": "Promote" }]);
+        json!({ "template": { "command": ["/bin/true"] }, "after": after })
+    };
+    let refused = apply(world, "Job", "publish", after("Job")).await;
+    assert!(refused.is_err_and(|error| error.to_string().contains("has a verdict")));
+    apply(world, "Gauntlet", "stc", test).await?;
+    apply(world, "Job", "publish", after("Gauntlet")).await?;
+    let publish = has_reason(world, "rrj/publish", "DependencyFailed").await?;
+    assert!(
+        publish["status"].to_string().to_lowercase().contains("has the verdict reject"),
+        "{publish}"
+    );
+    world.api.kubectl(&["delete", "--namespace", USERS, "rrj/publish", "rrg/stc"]).await?;
+    Ok(())
+}
+
 pub(crate) async fn loops_keep_their_results_until_they_are_deleted(world: &World) -> Checked<()> {
     let refused = apply(
         world,
@@ -68,6 +118,7 @@ pub(crate) async fn loops_keep_their_results_until_they_are_deleted(world: &Worl
         "{}",
         tuned["status"]
     );
+    a_range_changes_and_a_verdict_is_required(world).await?;
     assert!(tuned["status"]["startTime"].as_str() >= status["completionTime"].as_str());
     assert!(holds(&has_reason(world, "rrtr/broken", "NeedsAttention").await?, "Stalled"));
     let late = has_reason(world, "rrtr/late", "DeadlineExceeded").await?;

@@ -3,7 +3,8 @@
 use ringrift_core::command::Command;
 use ringrift_core::id::RunId;
 use ringrift_core::optimization::{
-    Method, OptimizationChange, OptimizationSpec, OptimizationStep, Parameter, SearchState,
+    Method, NewRange, OptimizationChange, OptimizationSpec, OptimizationStep, Parameter,
+    SearchState,
 };
 use ringrift_core::run::report::Judgement;
 use ringrift_core::run::{RunSpec, TournamentSpec, Verdict};
@@ -29,6 +30,7 @@ impl Story {
                     max,
                     step,
                     decimals: 1,
+                    rate: (method != Method::Cma).then_some(step),
                 }],
                 generations: 1,
                 duels: 1,
@@ -56,7 +58,10 @@ impl Story {
                 distribution: vec![step],
                 sums: vec![min],
                 forfeits: 1,
+                forfeiter: vec![min],
             }),
+            OptimizationStep::Clamp(NewRange { name: "c".to_owned(), ends: [min, start] }),
+            OptimizationStep::Unconfirmed { pairs: 20, finding: "both forfeit".to_owned() },
             OptimizationStep::Judged(Judgement {
                 verdict: Verdict::Reject,
                 pairs: 9,
@@ -65,6 +70,10 @@ impl Story {
         ];
         let first = [
             begin(Method::Cma),
+            OptimizationChange::SetRanges(vec![NewRange {
+                name: "c".to_owned(),
+                ends: [step, max],
+            }]),
             OptimizationChange::Pause,
             OptimizationChange::Forget,
             begin(Method::Spsa { rate: step }),

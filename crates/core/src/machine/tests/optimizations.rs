@@ -11,7 +11,9 @@ use crate::command::{Command, FORMAT, PairResult, Refusal, Reply, WorkResult};
 use crate::id::{QueueName, RunId, Token, WorkId};
 use crate::limits;
 use crate::machine::Machine;
-use crate::optimization::{Method, Optimization, OptimizationChange, OptimizationSpec, Parameter};
+use crate::optimization::{
+    Method, NewRange, Optimization, OptimizationChange, OptimizationSpec, Parameter,
+};
 use crate::plan::next_command;
 use crate::plan::optimization::OptimizationPlan;
 use crate::plan::tests::world::game;
@@ -42,6 +44,7 @@ fn spec(
         max: 200.0.into(),
         step: 10.0.into(),
         decimals: 0,
+        rate: None,
     };
     OptimizationSpec {
         braces: crate::run::Braces::Plain,
@@ -404,6 +407,42 @@ fn a_value_goes_into_its_argument_or_becomes_an_option() {
 }
 
 #[test]
+fn a_fixed_parameter_stays_and_one_with_a_small_rate_hardly_moves() {
+    for method in [spsa(), Method::Cma] {
+        let mut spec = spec(method, &[90.0, 90.0, 90.0], 30, 16, 1);
+        spec.parameters[1].min = 90.0.into();
+        spec.parameters[1].max = 90.0.into();
+        spec.parameters[2].rate = (method != Method::Cma).then_some(0.000_01.into());
+        let done = searched(spec);
+        let [free, fixed, slow] = [0, 1, 2].map(|at| 90.0 - done.search.values[at].get());
+        assert!(free > 1.0 && fixed.abs() < 1e-9, "{method:?}: {free} {fixed}");
+        assert!(method == Method::Cma || slow.abs() < free / 20.0, "{slow}");
+        let errors = Vec::from_iter(done.slopes().unwrap().iter().map(|[_, error]| *error > 0.0));
+        assert_eq!(errors, [true, false, true]);
+    }
+}
+
+#[test]
+fn a_corrected_range_moves_the_search_to_its_nearer_end_and_keeps_the_baseline() {
+    for method in [spsa(), Method::Cma] {
+        let mut search = searched(spec(method, &[90.0], 3, 16, 1));
+        let range = |ends: [f64; 2]| NewRange { name: "p0".into(), ends: ends.map(Into::into) };
+        let baseline = |search: &Optimization| {
+            search.spec.gauntlet(&[0.0]).contestants(0).unwrap()[1].options.clone()
+        };
+        let untuned = baseline(&search);
+        assert_eq!(search.set_range(&range([150.0, 200.0])), Ok(true));
+        assert_eq!(baseline(&search), untuned);
+        let [_, centre] = search.values_in(0).unwrap();
+        assert!((150.0..=165.0).contains(&centre[0].get()), "{method:?}: {centre:?}");
+        let given = search.spec.clone();
+        search.clamp(&range([100.0, 180.0])).unwrap();
+        assert!(alloc::format!("{:?}", baseline(&search)).contains("\"100\""));
+        assert_eq!(search.given_spec(), given);
+    }
+}
+
+#[test]
 fn a_bad_spec_names_its_field() {
     type Change = fn(&mut OptimizationSpec);
     let cases: [(Change, &str); 13] = [
@@ -411,7 +450,7 @@ fn a_bad_spec_names_its_field() {
         (|spec| spec.parameters[1].name = "p0".into(), "parameters[1].name"),
         (|spec| spec.parameters[0].start = 0.5.into(), "parameters[0].start"),
         (|spec| spec.parameters[0].start = f64::NAN.into(), "parameters[0].start"),
-        (|spec| spec.parameters[0].max = 0.0.into(), "parameters[0].max"),
+        (|spec| spec.parameters[0].max = (-1.0).into(), "parameters[0].max"),
         (|spec| spec.parameters[0].step = 0.1.into(), "parameters[0].step"),
         (|spec| spec.parameters[0].name = "{x}".into(), "parameters[0].name"),
         (

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use ringrift_core::check::SpecError;
+use ringrift_core::command::FORMAT_12;
 use ringrift_core::data::DataWord;
 use ringrift_core::machine::Machine;
 use ringrift_core::queue::capability;
@@ -117,22 +118,27 @@ fn of_chess(machine: &Machine, run: &Run, origin: &Origin, item: &Item) -> Optio
     let spec = &run.spec;
     let play = spec.play()?;
     let contestants = spec.contestants(origin.matchup)?;
+    // Older runners refuse the field `control`.
+    let tune = machine.optimization_of(run).filter(|_| machine.format() >= FORMAT_12);
     let number = if origin.is_trial() { 0 } else { spec.opening_of(origin.matchup, origin.index) };
     let mut pair = pair_spec(contestants, play, number);
     if origin.is_trial() {
         // The first match-up has the first two contestants.
         let further = spec.typical_players().skip(2).cloned();
-        pair.trial = Some(further.map(Into::into).collect());
+        let at_start = tune.filter(|tune| tune.learnt == 0);
+        let extremes = at_start.into_iter().flat_map(|tune| tune.spec.extremes());
+        pair.trial = Some(further.chain(extremes).map(Into::into).collect());
     } else if spec.is_self_play() {
         let PairSpec { index, book, position, .. } = pair_spec(contestants, play, number + 1);
         pair.second = Some(SecondOpening { index, book, position });
     }
     // All match-ups measure the same engine, so that they have the same clocks.
-    let reference = spec.players().nth(1);
+    let reference = spec.players().nth(1).filter(|_second| tune.is_none());
     let reference =
         reference.filter(|one| pair.rules.scale_nps.is_some() && *one != contestants[1]);
     Some(PairSpec {
         speed_reference: reference.cloned().map(Into::into),
+        control: tune.map(|tune| tune.control().into()),
         bench: super::builds::due_benches(run, origin, item).unwrap_or_default(),
         ..pair
     })
@@ -285,6 +291,7 @@ fn pair_spec(contestants: [&Contestant; 2], play: &Play, index: u32) -> PairSpec
         time_margin_ms: time_margin.0,
         rules: (*rules).into(),
         speed_reference: None,
+        control: None,
         second: None,
         cwd: cwd.clone(),
         upload: *upload,

@@ -204,12 +204,16 @@ fn of_optimization(machine: &Machine, it: &Optimization) -> RunStatus {
         version: it.version,
         done: pairs.into(),
         total: all.into(),
-        message: match &verdict {
-            Some(verdict) => format!(
+        message: match (&verdict, &it.finding) {
+            (_, Some(finding)) => {
+                format!("the values after {pairs} pairs cannot be confirmed: {finding}")
+            }
+            (Some(verdict), None) => format!(
                 "the values after {pairs} pairs were tested against those of the start: {verdict}"
             ),
-            None => format!("it is {}: {pairs} of {all} pairs", summary.phase),
+            (None, None) => format!("it is {}: {pairs} of {all} pairs", summary.phase),
         },
+        warnings: optimization::warnings(it),
         verdict,
         results: values
             .map(|(parameter, value)| (parameter.name.clone(), parameter.text(value.get())))

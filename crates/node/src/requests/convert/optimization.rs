@@ -1,7 +1,7 @@
 //! Optimizations between the wire and the core.
 
 use ringrift_core::id::RunId;
-use ringrift_core::optimization::{Method, Optimization, OptimizationSpec};
+use ringrift_core::optimization::{Method, Optimization, OptimizationSpec, Real};
 use ringrift_core::run::report::Judgement;
 use ringrift_wire::optimization::{self as wire, OptimizationPhase, SearchMethod};
 
@@ -41,6 +41,7 @@ pub fn summary(optimization: &Optimization) -> wire::OptimizationSummary {
                 elo,
                 elo_lower,
                 elo_upper,
+                finding: optimization.finding.clone(),
             },
         ),
     }
@@ -48,7 +49,7 @@ pub fn summary(optimization: &Optimization) -> wire::OptimizationSummary {
 
 /// The parameters with their values and slopes.
 pub fn parameters(optimization: &Optimization) -> Vec<wire::ParameterStatus> {
-    let Optimization { spec, search, path, .. } = optimization;
+    let Optimization { spec, search, path, clamped, .. } = optimization;
     let slopes = optimization.slopes().unwrap_or_default();
     let all = spec.parameters.iter().zip(&search.values).enumerate();
     let statuses = all.map(|(at, (parameter, value))| {
@@ -58,16 +59,41 @@ pub fn parameters(optimization: &Optimization) -> Vec<wire::ParameterStatus> {
                 value: values.get(at)?.get(),
             })
         });
+        let slope = slopes.get(at).filter(|[_, error]| *error > 0.0);
+        let rate = match spec.method {
+            Method::Spsa { rate } => Some(parameter.rate.unwrap_or(rate).get()),
+            Method::Cma => None,
+        };
         wire::ParameterStatus {
             name: parameter.name.clone(),
             min: parameter.min.get(),
             max: parameter.max.get(),
+            clamped_from: clamped
+                .get(&parameter.name)
+                .map(|given| [given.min, given.max].map(Real::get)),
             step: parameter.step.get(),
+            decimals: parameter.decimals,
+            rate,
             value: parameter.text(value.get()),
-            slope: slopes.get(at).map(|[slope, _]| *slope),
-            slope_error: slopes.get(at).map(|[_, error]| *error),
+            slope: slope.map(|[slope, _]| *slope),
+            slope_error: slope.map(|[_, error]| *error),
             history: points.collect(),
         }
     });
     statuses.collect()
+}
+
+/// The ranges that the engine has narrowed.
+pub fn warnings(optimization: &Optimization) -> Vec<String> {
+    let warnings = optimization.spec.parameters.iter().filter_map(|parameter| {
+        let given = optimization.clamped.get(&parameter.name)?;
+        let [min, max] = [given.min, given.max].map(Real::get);
+        Some(format!(
+            "the engine does not take {} from {min} to {max}, so its range is {} to {}",
+            parameter.name,
+            parameter.min.get(),
+            parameter.max.get()
+        ))
+    });
+    warnings.collect()
 }

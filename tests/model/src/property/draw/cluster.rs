@@ -11,7 +11,9 @@ use ringrift_core::health::Absence;
 use ringrift_core::limit_usage::{ClusterLimit, LimitUsage};
 use ringrift_core::mode::{ConsensusMode, MembershipMode, ModeChange, ModeWish};
 use ringrift_core::notify::{DeliveryStep, NotifyChange};
-use ringrift_core::optimization::{OptimizationChange, OptimizationStep, SearchState};
+use ringrift_core::optimization::{
+    NewRange, OptimizationChange, OptimizationStep, Real, SearchState,
+};
 use ringrift_core::ratings::{Counted, RatingsChange};
 use ringrift_core::run::report::Judgement;
 use ringrift_core::run::{RunSpec, Verdict};
@@ -168,19 +170,31 @@ impl Dice<'_> {
         let started = Moment(self.mostly(known().map(|it| it.started), 0));
         let version = self.mostly(known().map(|it| it.version), 0);
         let step = |step| OptimizationChange::Step { started, version, step };
-        let search =
-            SearchState { values: vec![], distribution: vec![], sums: vec![], forfeits: 0 };
+        let search = SearchState {
+            values: vec![],
+            distribution: vec![],
+            sums: vec![],
+            forfeits: 0,
+            forfeiter: vec![],
+        };
+        let ends = [self.of(&[0.0, 0.0, 7.0]), self.of(&[5.0, 9.0])].map(Into::into);
+        let range = NewRange { name: self.name(&["c", "c", "d"]), ends };
         let test = Judgement { verdict: Verdict::Promote, pairs: 4, elo: [None; 3] };
-        let change = match self.below(7) {
+        let change = match self.below(10) {
             0 => OptimizationChange::Pause,
             1 => OptimizationChange::Resume,
             2 => OptimizationChange::Forget,
             3 => step(OptimizationStep::Learnt(search)),
             4 => step(OptimizationStep::Judged(test)),
+            5 => step(OptimizationStep::Unconfirmed { pairs: 20, finding: "forfeits".into() }),
+            6 => step(OptimizationStep::Clamp(range)),
+            7 => OptimizationChange::SetRanges(vec![range]),
             _ => {
                 let RunSpec::Gauntlet(gate) = gauntlet() else { panic!("a gauntlet") };
+                let [one, min, max] = [1.0, 0.0, 9.0].map(Real::from);
+                let parameter = json!({"name": "c", "start": one, "min": min, "max": max, "step": one, "decimals": 0});
                 let spec = from_value(json!({
-                    "method": "Cma", "engine": gate.candidate, "parameters": [], "generations": 9,
+                    "method": "Cma", "engine": gate.candidate, "parameters": [parameter], "generations": 9,
                     "duels": self.of(&[2, 4]), "pairs_per_duel": 1, "play": gate.play, "confirm": gate.stop,
                 }));
                 let spec = spec.expect("a spec");
