@@ -103,10 +103,22 @@ spec:
                       minLength: 1
                       pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                       type: string
+                    verdict:
+                      description: >-
+                        With `Promote`, any other verdict of that object makes this one fail. By
+                        default any verdict will do.
+                      enum:
+                      - Promote
+                      - null
+                      nullable: true
+                      type: string
                   required:
                   - kind
                   - name
                   type: object
+                  x-kubernetes-validations:
+                  - message: only a Gauntlet or an Optimization has a verdict
+                    rule: "!has(self.verdict) || self.kind in ['Gauntlet', 'Optimization']"
                 maxItems: 16
                 type: array
                 x-kubernetes-list-type: atomic
@@ -141,7 +153,9 @@ spec:
                 pattern: ^[a-z0-9]([a-z0-9-]*[a-z0-9])?$
                 type: string
               contestants:
-                description: The players.
+                description: >-
+                  The players, at most 64. A single chess engine plays itself, each game from
+                  another opening.
                 items:
                   description: An engine with its settings.
                   properties:
@@ -293,7 +307,7 @@ spec:
                     reason: FieldValueRequired
                     rule: "[has(self.limit), has(self.nodes), has(self.depth), has(self.moveTimeMilliseconds)].exists_one(limit, limit)"
                 maxItems: 64
-                minItems: 2
+                minItems: 1
                 type: array
                 x-kubernetes-list-map-keys:
                 - name

@@ -93,10 +93,22 @@ spec:
                       minLength: 1
                       pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                       type: string
+                    verdict:
+                      description: >-
+                        With `Promote`, any other verdict of that object makes this one fail. By
+                        default any verdict will do.
+                      enum:
+                      - Promote
+                      - null
+                      nullable: true
+                      type: string
                   required:
                   - kind
                   - name
                   type: object
+                  x-kubernetes-validations:
+                  - message: only a Gauntlet or an Optimization has a verdict
+                    rule: "!has(self.verdict) || self.kind in ['Gauntlet', 'Optimization']"
                 maxItems: 16
                 type: array
                 x-kubernetes-list-type: atomic
@@ -380,14 +392,14 @@ spec:
                       nullable: true
                       type: integer
                     max:
-                      description: Its largest value.
+                      description: Its largest value. If it equals `min`, the parameter is fixed. Mutable.
                       maxLength: 20
                       maximum: 999999999
                       minimum: -999999999
                       pattern: ^-?[0-9]{1,9}(\.[0-9]{1,9})?$
                       x-kubernetes-int-or-string: true
                     min:
-                      description: Its smallest value.
+                      description: Its smallest value. Mutable.
                       maxLength: 20
                       maximum: 999999999
                       minimum: -999999999
@@ -398,6 +410,14 @@ spec:
                       maxLength: 64
                       minLength: 1
                       type: string
+                    rate:
+                      description: "For SPSA: its own rate, instead of that of the spec."
+                      maxLength: 20
+                      maximum: 999999999
+                      minimum: -999999999
+                      nullable: true
+                      pattern: ^-?[0-9]{1,9}(\.[0-9]{1,9})?$
+                      x-kubernetes-int-or-string: true
                     start:
                       description: Its initial value.
                       maxLength: 20
@@ -422,6 +442,22 @@ spec:
                   x-kubernetes-validations:
                   - message: start must be between min and max
                     rule: double(self.min) <= double(self.start) && double(self.start) <= double(self.max)
+                  - fieldPath: .decimals
+                    message: "parameters must not change, except for min and max: create a new Optimization"
+                    reason: FieldValueForbidden
+                    rule: "has(self.decimals) ? has(oldSelf.decimals) && self.decimals == oldSelf.decimals : !has(oldSelf.decimals)"
+                  - fieldPath: .rate
+                    message: "parameters must not change, except for min and max: create a new Optimization"
+                    reason: FieldValueForbidden
+                    rule: "has(self.rate) ? has(oldSelf.rate) && self.rate == oldSelf.rate : !has(oldSelf.rate)"
+                  - fieldPath: .start
+                    message: "parameters must not change, except for min and max: create a new Optimization"
+                    reason: FieldValueForbidden
+                    rule: "has(self.start) ? has(oldSelf.start) && self.start == oldSelf.start : !has(oldSelf.start)"
+                  - fieldPath: .step
+                    message: "parameters must not change, except for min and max: create a new Optimization"
+                    reason: FieldValueForbidden
+                    rule: "has(self.step) ? has(oldSelf.step) && self.step == oldSelf.step : !has(oldSelf.step)"
                 maxItems: 1024
                 minItems: 1
                 type: array
@@ -934,9 +970,9 @@ spec:
               reason: FieldValueForbidden
               rule: "has(self.pairsPerDuel) ? has(oldSelf.pairsPerDuel) && self.pairsPerDuel == oldSelf.pairsPerDuel : !has(oldSelf.pairsPerDuel)"
             - fieldPath: .parameters
-              message: "parameters must not change: create a new Optimization"
+              message: "parameters must not change, except for min and max: create a new Optimization"
               reason: FieldValueForbidden
-              rule: "has(self.parameters) ? has(oldSelf.parameters) && self.parameters == oldSelf.parameters : !has(oldSelf.parameters)"
+              rule: size(self.parameters) == size(oldSelf.parameters)
             - fieldPath: .play
               message: "play must not change: create a new Optimization"
               reason: FieldValueForbidden

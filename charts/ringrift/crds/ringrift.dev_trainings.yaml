@@ -93,10 +93,22 @@ spec:
                       minLength: 1
                       pattern: ^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$
                       type: string
+                    verdict:
+                      description: >-
+                        With `Promote`, any other verdict of that object makes this one fail. By
+                        default any verdict will do.
+                      enum:
+                      - Promote
+                      - null
+                      nullable: true
+                      type: string
                   required:
                   - kind
                   - name
                   type: object
+                  x-kubernetes-validations:
+                  - message: only a Gauntlet or an Optimization has a verdict
+                    rule: "!has(self.verdict) || self.kind in ['Gauntlet', 'Optimization']"
                 maxItems: 16
                 type: array
                 x-kubernetes-list-type: atomic

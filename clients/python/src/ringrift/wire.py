@@ -884,13 +884,13 @@ class _TunedParameter(TypedDict):
 
 class TunedParameter(_TunedParameter, total=False):
     decimals: int
+    rate: Optional[float]
     step: Optional[float]
 
 
 class _OptimizationSpec(TypedDict):
     engine: TunedEngine
     pairs: int
-    parameters: List[TunedParameter]
 
 
 class OptimizationSpec(_OptimizationSpec, total=False):
@@ -898,6 +898,7 @@ class OptimizationSpec(_OptimizationSpec, total=False):
     duels: Optional[int]
     method: Optional[SearchMethod]
     pairs_per_duel: Optional[int]
+    parameters: List[TunedParameter]
     play: Play
     rate: Optional[float]
     resources: Resources
