@@ -135,7 +135,7 @@ pub struct StartTournament {
     /// The queue of the tournament's items. `default` always exists; create any other queue first.
     #[serde(default = "default_queue")]
     pub queue: String,
-    /// The players, 2 to 64.
+    /// The players, at most 64.
     pub contestants: Vec<Contestant>,
     /// How games are played.
     #[serde(default)]

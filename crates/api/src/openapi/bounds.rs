@@ -159,7 +159,7 @@ fn of_games() -> Vec<Constraint> {
         ("GauntletSpec.baselines Execute.baselines", items(1, limits::CONTESTANTS_MAX - 1)),
         (
             "TournamentSpec.contestants StartTournament.contestants",
-            items(2, limits::CONTESTANTS_MAX),
+            items(1, limits::CONTESTANTS_MAX),
         ),
         (
             "TournamentSpec.pairs StartTournament.pairs RatingSpec.pairs TrainingMatch.pairs",
