@@ -181,7 +181,7 @@ fn precision(matchup: &MatchupStatus) -> Option<String> {
     let upper = matchup.elo_upper?;
     if matches!(matchup.decision, Some(Decision::AcceptH0 | Decision::AcceptH1))
         || matchup.pairs_used == 0
-        || matchup.contestants[0] == matchup.contestants[1]
+        || matchup.is_self_play()
     {
         return None;
     }

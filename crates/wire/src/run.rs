@@ -426,6 +426,19 @@ words! {
 }
 
 impl MatchupStatus {
+    /// Whether one engine plays itself, to make data.
+    #[must_use]
+    pub fn is_self_play(&self) -> bool {
+        self.contestants[0] == self.contestants[1]
+    }
+
+    /// The Elo difference with its interval, such as `+13.3 (-0.9 to +26.7)`, or `at least +96.5` if every
+    /// game was won; `None` before the first figures.
+    #[must_use]
+    pub fn difference(&self) -> Option<String> {
+        ringrift_stats::words::difference(self.elo, self.elo_lower, self.elo_upper)
+    }
+
     /// The faults in words, such as `net-0388 lost by 1 hang`; `None` if there were none.
     #[must_use]
     pub fn faults_in_words(&self) -> Option<String> {
@@ -462,15 +475,6 @@ pub struct Faults {
     pub illegal_moves: u32,
     /// It exceeded its move time.
     pub time_losses: u32,
-}
-
-impl MatchupStatus {
-    /// The Elo difference with its interval, such as `+13.3 (-0.9 to +26.7)`, or `at least +96.5` if every
-    /// game was won; `None` before the first figures.
-    #[must_use]
-    pub fn difference(&self) -> Option<String> {
-        ringrift_stats::words::difference(self.elo, self.elo_lower, self.elo_upper)
-    }
 }
 
 /// A line of a tournament's table.

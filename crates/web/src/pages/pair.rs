@@ -1,6 +1,6 @@
 //! The page of one pair: its two games on a board.
 
-use ringrift_wire::run::{LedgerPair, RunStatus};
+use ringrift_wire::run::{LedgerPair, MatchupStatus, RunStatus};
 
 use super::games;
 use crate::figures::shortened;
@@ -32,12 +32,9 @@ pub fn page(
     game: Result<&GameView, &str>,
     ply: Option<usize>,
 ) -> Page {
-    let [first, second] = run
-        .matchups
-        .get(usize::from(pair.matchup))
-        .map(|it| it.contestants.clone())
-        .unwrap_or_default();
-    let is_self_play = first == second;
+    let matchup = run.matchups.get(usize::from(pair.matchup));
+    let [first, second] = matchup.map(|matchup| matchup.contestants.clone()).unwrap_or_default();
+    let is_self_play = matchup.is_some_and(MatchupStatus::is_self_play);
     let openings = if is_self_play { "different openings" } else { "the same opening" };
     let answer = match games::result(pair) {
         _ if is_self_play => format!("{first} against itself"),

@@ -25,7 +25,7 @@ pub fn page(run: &RunStatus, lineup: &Lineup, last: &[LedgerPair], made: Made) -
         _ => format!("{}.", run.message),
     };
     if let [only] = run.matchups.as_slice()
-        && only.contestants[0] == only.contestants[1]
+        && only.is_self_play()
     {
         let games = amount(2 * run.done, "game");
         let answer = match run.phase {
