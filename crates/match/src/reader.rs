@@ -16,9 +16,6 @@ use self::lines::TextLines;
 /// The format is told from this many bytes. Comments above the first game are far shorter.
 const HEAD_BYTES: u64 = 64 * 1024;
 
-/// OpenBench's `genfens` prints each position behind these words.
-const GENFENS: &str = "info string genfens ";
-
 /// The format of a text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TextFormat {
@@ -57,13 +54,23 @@ pub fn for_each_position(
 ) -> Result<(), String> {
     let mut lines = TextLines::new(text);
     while let Some((number, line)) = lines.next_line()? {
-        if let Some(position) = line.strip_prefix(GENFENS) {
+        if !has_content(line) {
+            continue;
+        }
+        if let Some(position) = position_of_genfens(line) {
             visit(number, position)?;
-        } else if format == TextFormat::Epd && has_content(line) {
+        } else if format == TextFormat::Epd {
             visit(number, line)?;
         }
     }
     Ok(())
+}
+
+/// OpenBench's `genfens` prints each position behind `info string genfens`. A log may put a time before that.
+fn position_of_genfens(line: &str) -> Option<&str> {
+    let (before, after) = line.split_once("genfens")?;
+    let position = after.strip_prefix(char::is_whitespace)?;
+    before.trim_end().ends_with("string").then(|| position.trim_start())
 }
 
 fn has_content(line: &str) -> bool {
@@ -78,7 +85,7 @@ fn format_of(head: &[u8]) -> TextFormat {
         match first.matches('/').count() {
             _ if !has_content(line) => {}
             _ if is_json => break,
-            _ if line.starts_with(GENFENS) => return TextFormat::Genfens,
+            _ if position_of_genfens(line).is_some() => return TextFormat::Genfens,
             _ if games::tag(line).is_some() => return TextFormat::Pgn,
             7 if first.chars().all(|it| it == '/' || it.is_ascii_alphanumeric())
                 && !line.starts_with('/') =>

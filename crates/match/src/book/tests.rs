@@ -52,6 +52,22 @@ fn the_output_of_genfens_is_a_book_and_a_rare_finished_position_is_skipped() {
 }
 
 #[test]
+fn no_position_of_genfens_is_skipped_for_the_text_before_it() {
+    let position = "rnbqkbnr/pppppppp/8/8/4P3/8/PPPP1PPP/RNBQKBNR b KQkq - 0 1";
+    for start in [
+        "12:00:07 < info string genfens ",
+        "\u{1b}[32minfo string genfens ",
+        "info\u{a0}string  genfens\t",
+    ] {
+        let text = format!(
+            "genfens 2 seed 1 book None\ninfo string genfens {START}\n{start}{position}\n# info string genfens x\n"
+        );
+        let book = prepare(text.as_bytes(), BookSettings::default()).unwrap();
+        assert_eq!(book.count, 2, "{start}");
+    }
+}
+
+#[test]
 fn a_bad_book_is_refused_with_its_line() {
     let settings = BookSettings { text_bytes_max: Some(200), ..BookSettings::default() };
     for (text, expected) in [
