@@ -13,6 +13,8 @@ use crate::output::{self, Failure};
 
 /// A thousand lines have a twentieth of this.
 const FILE_BYTES_MAX: u64 = 1 << 20;
+/// A computed rate keeps twelve decimals, so that no rounding noise is printed.
+const RATE_SCALE: f64 = 1e12;
 const FORM: &str = "write name, int or float, value, min, max, C_end, R_end";
 
 /// Reads a file, or standard input for `-`.
@@ -34,7 +36,7 @@ fn parameter(line: &str) -> Result<TunedParameter, String> {
     let (name, kind, numbers) = match words[..] {
         [name, kind, start, min, max, step, rate] => (name, kind, [start, min, max, step, rate]),
         [name, start, min, max, step, rate] => (name, "int", [start, min, max, step, rate]),
-        _ => return Err(format!("it has {} fields; {FORM}", words.len())),
+        _ => return Err(format!("it has {}; {FORM}", output::amount(words.len() as u64, "field"))),
     };
     let decimals = match kind {
         "int" => 0,
@@ -54,7 +56,8 @@ fn parameter(line: &str) -> Result<TunedParameter, String> {
     let mut rate = rate?;
     if step.total_cmp(&given_step).is_ne() {
         // The rate times the square of the step is how fast a value learns.
-        rate = (rate * (given_step / step).powi(2)).clamp(*RATES.start(), *RATES.end());
+        let exact = rate * (given_step / step).powi(2);
+        rate = ((exact * RATE_SCALE).round() / RATE_SCALE).clamp(*RATES.start(), *RATES.end());
     }
     Ok(TunedParameter {
         name: name.to_owned(),
@@ -84,7 +87,7 @@ mod tests {
 
     #[test]
     fn the_lines_of_openbench_and_fishtest_are_read() {
-        let text = "Margin, int, 240.0, 100.0, 400.0, 0.25, 0.002\r\n\nBase,float,0.77123456,0.5,1,0.05,0.01\nOld,3,3,3,1,0.002";
+        let text = "Margin, int, 240.0, 100.0, 400.0, 0.25, 0.002\r\n\nBase,float,0.77123456,0.5,1,0.05,0.01\nOld,3,3,3,1,0.002\nFine,2,1,3,0.2,0.002";
         let shown = |parameter: TunedParameter| {
             let TunedParameter { name, start, min, max, step, decimals, rate } = parameter;
             format!("{name} {start} {min} {max} {} {decimals} {}", step.unwrap(), rate.unwrap())
@@ -94,12 +97,14 @@ mod tests {
             [
                 "Margin 240 100 400 0.5 0 0.0005",
                 "Base 0.771235 0.5 1 0.05 6 0.01",
-                "Old 3 3 3 1 0 0.002"
+                "Old 3 3 3 1 0 0.002",
+                "Fine 2 1 3 0.5 0 0.00032"
             ]
         );
         for (text, fault) in [
             ("", "it has no parameter"),
             ("\nMargin, 240", "line 2: it has 2 fields"),
+            ("Margin;240", "line 1: it has 1 field;"),
             ("a, long, 1, 0, 2, 1, 0.002", "line 1: its type is \"long\""),
             ("a, int, nan, 0, 2, 1, 0.002", "line 1: \"nan\" is no number"),
         ] {
