@@ -109,6 +109,15 @@ fn no_document_with_commands_is_left_out() {
     assert_eq!(found, expected);
 }
 
+/// Otherwise a page could show anything above a pattern that still holds.
+#[test]
+fn the_shown_output_matches_its_hidden_patterns() {
+    for block in DOCUMENTS.iter().flat_map(|document| blocks(&root(), document).unwrap()) {
+        let shown = block.shown.join("\n");
+        assert_eq!(block.missing(&shown), None, "{}:{}", block.document, block.line);
+    }
+}
+
 /// The commands of a document that run at `place`.
 fn commands(document: &str, place: &str) -> String {
     let all = blocks(&root(), document).unwrap().into_iter();
