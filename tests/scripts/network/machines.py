@@ -10,11 +10,14 @@ import subprocess
 import tempfile
 import time
 import urllib.request
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Callable, Iterator
 
 ROOT = Path(__file__).resolve().parents[3]
 SECRET = "secret-of-this-test"
+# The public address of the head in the manual.
+HEAD = "203.0.113.1"
 HTTP = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 
@@ -31,6 +34,46 @@ def firewall(*rules: str) -> None:
 def blocks(document: str, kind: str) -> list[str]:
     """The blocks of a document that begin with these words, such as `sh head`."""
     return re.findall(f"^```{kind}\n(.*?)^```", (ROOT / document).read_text(), re.MULTILINE | re.DOTALL)
+
+
+@dataclass
+class Block:
+    """Commands of a document for one place, such as `head`, and the output that it shows for them."""
+
+    place: str
+    commands: str
+    shown: str = ""
+    patterns: list[str] = field(default_factory=list)
+
+    def check(self, output: str) -> None:
+        """Checks the patterns, or without any the shown lines, by the rule of tests/product/src/documents.rs."""
+        print(f"--- {self.place}\n{self.commands}--- printed\n{output}")
+        for pattern in self.patterns:
+            assert has_line(self.shown, pattern.split("...")), f"the shown output lacks: {pattern}"
+            assert has_line(output, pattern.split("...")), f"the output lacks: {pattern}"
+        if not self.patterns:
+            for line in self.shown.splitlines():
+                assert has_line(output, [line]), f"the output lacks: {line}"
+
+
+def has_line(text: str, parts: list[str]) -> bool:
+    """Whether one line has all parts, in this order. A run of blanks counts as one."""
+    expression = ".*".join(re.escape(" ".join(part.split())) for part in parts)
+    return any(re.search(expression, " ".join(line.split())) for line in text.splitlines())
+
+
+def read_page(document: str) -> list[Block]:
+    """The blocks of commands that name their place, in order."""
+    found: list[Block] = []
+    pieces = r"^```([^\n]*)\n(.*?)^```$|^<!-- expect\n(.*?)^-->$"
+    for kind, body, patterns in re.findall(pieces, (ROOT / document).read_text(), re.MULTILINE | re.DOTALL):
+        if kind.startswith("sh "):
+            found.append(Block(kind.removeprefix("sh "), body))
+        elif kind == "text":
+            found[-1].shown += body
+        elif patterns:
+            found[-1].patterns += patterns.splitlines()
+    return found
 
 
 def wait_for(what: str, condition: Callable[[], object], seconds: float = 60) -> float:
@@ -69,9 +112,9 @@ class Machine:
             streams = {"stdin": subprocess.DEVNULL, "stdout": file, "stderr": file}
             return subprocess.Popen(command, env=env, cwd=self.folder, start_new_session=True, **streams)
 
-    def run(self, script: str, status: int = 0) -> str:
+    def run(self, script: str, status: int = 0, seconds: float = 120) -> str:
         """Runs such a script to its end, and returns all that it printed."""
-        ended = self.begin(script, "output").wait(timeout=120)
+        ended = self.begin(script, "output").wait(timeout=seconds)
         output = (self.folder / "output").read_text()
         assert ended == status, f"{script}\nended with {ended}:\n{output}"
         return output
@@ -99,6 +142,16 @@ class Machine:
     def ringrift(self, *words: str) -> str:
         command = ["ringrift", "--agent", f"{self.address}:8770", *words]
         return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True, timeout=60).stdout
+
+
+def hide_behind_nat(head: Machine, *exceptions: str) -> None:
+    """Gives the head its public address. The others reach only its port 8770, through NAT, and nothing reaches them."""
+    shell(f"""ip -n {head.name} address add {HEAD}/32 dev eth0
+        ip -n {head.name} route replace default via {head.address[:-1]}1 src {HEAD}
+        ip route add {HEAD} via {head.address}
+        nft 'add chain ip test out {{ type nat hook postrouting priority 100; }}'
+        nft add rule ip test out ip daddr {HEAD} masquerade""")
+    firewall(f"ip daddr {HEAD} tcp dport 8770 accept", *exceptions, "ct state new drop")
 
 
 @contextlib.contextmanager

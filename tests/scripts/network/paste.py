@@ -8,13 +8,11 @@ import signal
 import subprocess
 from pathlib import Path
 
-from machines import ROOT, blocks, firewall, network, shell, wait_for
+from machines import HEAD, ROOT, blocks, hide_behind_nat, network, read_page, shell, wait_for
 
-HEAD = "203.0.113.1"
 LIBRARIES = ROOT / "packaging/image/libraries"
 TUTORIAL = "docs/tutorials/rented.md"
 TOOLS = ["sh", "curl", "cat", "chmod", "id", "mkdir", "mv", "rm", "sleep", "uname"]
-BEHIND_NAT = [f"ip daddr {HEAD} tcp dport 8770 accept", "ct state new drop"]
 WAIT_IN_PYTHON = "import ringrift; print(ringrift.Client().run('later').wait(progress=True)['phase'])"
 
 
@@ -48,8 +46,10 @@ def on_terminal(script):
     return f"TERM=xterm exec script --quiet --return --command {command} /dev/null"
 
 
-def printed_line(head, command):
-    return re.search(r"On the other machine, run:\s+(.*?)\s*$", head.run(on_terminal(command)), re.MULTILINE)[1]
+def printed_line(head, block):
+    output = head.run(on_terminal(block.commands))
+    block.check(output)
+    return re.search(r"On the other machine, run:\s+(.*?)\s*$", output, re.MULTILINE)[1]
 
 
 def stop(process):
@@ -75,18 +75,18 @@ def makes_an_output(laptop, name):
 
 
 def six_commands(head, box, laptop):
-    start, invite, create = (block.strip() for block in blocks(TUTORIAL, "sh head"))
-    [submit] = blocks(TUTORIAL, "sh laptop")
-    agent = head.begin(f"exec {start}")
+    start, invite, create, submit = read_page(TUTORIAL)
+    agent = head.begin(f"exec {start.commands}")
     wait_for("the head is ready", lambda: "ready" in head.log())
     join = printed_line(head, invite)
     box.begin(inside(box, "box", join))
     login = printed_line(head, create)
     laptop.run(login)
-    assert re.search("^box$", laptop.run(submit), re.MULTILINE)
+    output = laptop.run(submit.commands)
+    submit.check(output)
+    assert re.search("^box$", output, re.MULTILINE)
 
-    typed = [start, invite, join, create, login, submit.strip()]
-    print(*typed, sep="\n")
+    typed = [start.commands, invite.commands, join, create.commands, login, submit.commands]
     assert not re.search(r"\bnat\b|voter|advertise", " ".join(typed))
     secret = (head.folder / ".local/state/ringrift/token").read_text().strip()
     assert subprocess.run(["grep", "-rqsF", secret, box.folder, laptop.folder]).returncode == 1
@@ -186,13 +186,8 @@ def wake_up(head, sleeper, machine, patient, impatient):
 
 with network(6) as (head, box, laptop, fleet, installed, sleeper):
     (head.folder / "hosts").write_text(f"127.0.0.1 localhost\n{HEAD} head\n")
-    shell(f"""ip -n m0 address add {HEAD}/32 dev eth0
-        ip -n m0 route replace default via 10.1.0.1 src {HEAD}
-        ip route add {HEAD} via {head.address}
-        nft 'add chain ip test out {{ type nat hook postrouting priority 100; }}'
-        nft add rule ip test out ip daddr {HEAD} masquerade
-        mount --bind {head.folder}/hosts /etc/hosts""")
-    firewall(*BEHIND_NAT)
+    shell(f"mount --bind {head.folder}/hosts /etc/hosts")
+    hide_behind_nat(head)
     empty(box)
     empty(fleet)
     agent, single_use = six_commands(head, box, laptop)
