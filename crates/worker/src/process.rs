@@ -50,6 +50,7 @@ use captured::Captured;
 use checkpoint::CheckpointDir;
 pub use checkpoint::CheckpointLink;
 pub(crate) use checkpoint::{CheckpointRoot, NewCheckpoint, Origin};
+pub(crate) use checkpoint::{NOT_SAFE_WARNING, ONE_COPY_WARNING};
 use child::{Child, EarlierSupervisor};
 pub use deadline::Deadline;
 pub use ending::Ending;

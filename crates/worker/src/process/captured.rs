@@ -4,6 +4,7 @@ use ringrift_spec::limits;
 use ringrift_supervisor::{TAIL_BYTES, Tail, Usage};
 use ringrift_wire::ansi;
 
+use super::checkpoint::{NOT_SAFE_WARNING, ONE_COPY_WARNING};
 use super::torchrun;
 
 const _: () = assert!(
@@ -52,11 +53,10 @@ impl Captured {
     }
 
     /// The last lines of the standard error, or of the standard output when the former is empty. Of a progress
-    /// bar, only the last step is kept.
+    /// bar, only the last step is kept. A warning about a stored checkpoint explains no failure, and is left out.
     pub(super) fn last_lines(&self, lines: usize, bytes_max: usize) -> String {
-        let stderr_is_empty = self.stderr.bytes.trim_ascii().is_empty();
-        let stream = if stderr_is_empty { &self.stdout } else { &self.stderr };
-        let text = plain_text(stream);
+        let stderr = without_checkpoint_warnings(&plain_text(&self.stderr));
+        let text = if stderr.trim_ascii().is_empty() { plain_text(&self.stdout) } else { stderr };
         let text = torchrun::cause(&text).unwrap_or(text);
         let text = text.trim_ascii_end();
         let skipped = text.lines().count().saturating_sub(lines);
@@ -71,6 +71,12 @@ impl Captured {
 /// Messages go to tables, chats and Kubernetes, which show no colours.
 fn plain_text(stream: &Tail) -> String {
     ansi::without_styles(&String::from_utf8_lossy(&stream.bytes))
+}
+
+fn without_checkpoint_warnings(text: &str) -> String {
+    let warnings = [ONE_COPY_WARNING, NOT_SAFE_WARNING];
+    let is_warning = |line: &str| warnings.iter().any(|warning| line.trim_end().ends_with(warning));
+    text.split_inclusive('\n').filter(|line| !is_warning(line)).collect()
 }
 
 fn text_of_end(bytes: &[u8], bytes_max: usize) -> String {
@@ -115,6 +121,15 @@ mod tests {
         let captured = captured(b"\x1b[32mok\x1b[0m", b"\x1b[1;31merror\x1b[0m: no\n\x1b[0m");
         assert_eq!(captured.last_lines(1, 99), "error: no");
         assert_eq!(captured.texts(99), ["ok", "error: no\n"]);
+    }
+
+    #[test]
+    fn a_warning_about_a_checkpoint_is_not_taken_for_the_cause_of_a_failure() {
+        let of_cli = "ringrift: warning: the checkpoint has only one copy\n";
+        let of_python = "ringrift: the checkpoint is neither on a lasting node nor in a store\n";
+        assert_eq!(captured(b"loss is NaN\n", of_cli.as_bytes()).last_lines(1, 99), "loss is NaN");
+        let stderr = format!("{of_cli}out of memory\n{of_python}");
+        assert_eq!(captured(b"step 7\n", stderr.as_bytes()).last_lines(3, 99), "out of memory");
     }
 
     #[test]

@@ -34,6 +34,11 @@ use self::places::Places;
 use super::ending::Ending;
 use super::trash::Trash;
 
+/// The warnings that a task prints after it has stored a checkpoint.
+pub(crate) const ONE_COPY_WARNING: &str = "the checkpoint has only one copy";
+pub(crate) const NOT_SAFE_WARNING: &str =
+    "the checkpoint is neither on a lasting node nor in a store";
+
 /// The parent of all checkpoint directories of this node.
 #[derive(Debug)]
 pub(crate) struct CheckpointRoot {

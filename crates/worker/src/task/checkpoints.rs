@@ -21,7 +21,9 @@ use super::{ItemEnd, TaskContext, find_program, give_up};
 use crate::data::{InputError, TaskData};
 use crate::lease::{Cause, Holding};
 use crate::note::Note;
-use crate::process::{Attempt, CheckpointLink, Finished, NewCheckpoint, Origin};
+use crate::process::{
+    Attempt, CheckpointLink, Finished, NOT_SAFE_WARNING, NewCheckpoint, ONE_COPY_WARNING, Origin,
+};
 use crate::reply::ClusterReply;
 use crate::report::Reporter;
 
@@ -237,8 +239,8 @@ impl Uploader {
         let status = timeout(LEADER_WAIT_MAX, self.data.status(tree)).await.ok().flatten();
         let (copies, safe) = status.map(|status| (status.copies, status.safe)).unwrap_or_default();
         let warning = match (copies, safe) {
-            (Some(..=1), _) => Some("the checkpoint has only one copy"),
-            (_, Some(false)) => Some("the checkpoint is neither on a lasting node nor in a store"),
+            (Some(..=1), _) => Some(ONE_COPY_WARNING),
+            (_, Some(false)) => Some(NOT_SAFE_WARNING),
             _ => None,
         };
         Ok(CheckpointOutcome::Stored { copies, warning: warning.map(str::to_owned) })
