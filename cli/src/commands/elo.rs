@@ -230,7 +230,8 @@ fn remarks(fit: &Fit, names: &[String]) -> Vec<String> {
     }
     remarks.extend(fit.transitivity.map(|check| {
         let Transitivity { chi_squared, freedom, p, surprise } = check;
-        let figures = format!("chi-squared {chi_squared:.1}, {freedom} degrees of freedom, p {p:.3}");
+        let degrees = if freedom == 1 { "degree" } else { "degrees" };
+        let figures = format!("chi-squared {chi_squared:.1}, {freedom} {degrees} of freedom, p {p:.3}");
         let [better, worse] = surprise.map(|player| &names[player]);
         if check.has_cycle() {
             format!("the ratings do NOT explain the results ({figures}): {better} does too well against {worse}")

@@ -15,24 +15,12 @@ LLR: log-likelihood ratio of the SPRT, which decides at a bound. --json has all 
 
 /// Prints the crosstable, and the verdict or the standings.
 pub(crate) async fn show(client: &Client, status: &RunStatus) {
-    let mut table = output::table(&[
-        "match-up",
-        "pairs",
-        "won",
-        "drawn",
-        "lost",
-        "score",
-        "elo (95 %)",
-        "los",
-        "ll ld level wd ww",
-        "llr (bounds)",
-        "decision",
-    ]);
-    for matchup in &status.matchups {
-        table.add_row(row(matchup));
+    // An engine has no Elo against itself.
+    let has_figures = !status.matchups.iter().any(MatchupStatus::is_self_play);
+    if has_figures {
+        show_matchups(status);
+        show_nodes(client, status).await;
     }
-    output::print_table(&table);
-    show_nodes(client, status).await;
     for matchup in &status.matchups {
         if let Some(faults) = matchup.faults_in_words() {
             output::line(&format!("faults: {faults}"));
@@ -43,12 +31,9 @@ pub(crate) async fn show(client: &Client, status: &RunStatus) {
     }
     if let (Some(Verdict::Inconclusive), Some(matchup)) = (&status.verdict, status.matchups.first())
     {
-        output::line(&format!(
-            "stopped at --pairs-max {}; to continue: ringrift gauntlet extend {} --pairs-max N",
-            matchup.pairs_max, status.run_id
-        ));
+        output::line(&how_to_go_on(status, matchup.pairs_max));
     }
-    if !status.matchups.is_empty() {
+    if has_figures && !status.matchups.is_empty() {
         output::line(LEGEND);
     }
     show_builds(status);
@@ -66,6 +51,38 @@ pub(crate) async fn show(client: &Client, status: &RunStatus) {
         output::line("");
         output::line(&format!("verdict: {}{reason}", verdict.as_str().to_uppercase()));
     }
+}
+
+fn show_matchups(status: &RunStatus) {
+    let mut table = output::table(&[
+        "match-up",
+        "pairs",
+        "won",
+        "drawn",
+        "lost",
+        "score",
+        "elo (95 %)",
+        "los",
+        "ll ld level wd ww",
+        "llr (bounds)",
+        "decision",
+    ]);
+    for matchup in &status.matchups {
+        table.add_row(row(matchup));
+    }
+    output::print_table(&table);
+}
+
+/// The advice for a test that has reached its last pair without a decision.
+fn how_to_go_on(status: &RunStatus, pairs_max: u32) -> String {
+    let available = status.openings.as_ref().map(|openings| openings.available);
+    if available.is_some_and(|available| available <= pairs_max.into()) {
+        return "stopped after the last opening; a longer test needs more openings".to_owned();
+    }
+    format!(
+        "stopped at --pairs-max {pairs_max}; to continue: ringrift gauntlet extend {} --pairs-max N",
+        status.run_id
+    )
 }
 
 /// The programs, files and settings that the figures are about.

@@ -127,6 +127,9 @@ pub(crate) fn with_peers(client: &Client, status: &Status) -> Client {
 /// first player is named too.
 pub(crate) fn figure(kind: &RunKind, matchup: &MatchupStatus) -> String {
     let [first, second] = &matchup.contestants;
+    if matchup.is_self_play() {
+        return format!("{first} against itself");
+    }
     let first = if *kind == RunKind::Tournament { format!("{first} ") } else { String::new() };
     let rest = match (&matchup.decision, matchup.pairs_expected) {
         (Some(Decision::AcceptH1), _) => " ✓ passed".to_owned(),
@@ -149,13 +152,15 @@ fn work(status: &RunStatus) -> String {
 }
 
 /// The words behind the number that is done, with `{len}` for the total. A gauntlet may end long before its last pair.
-const fn units(status: &RunStatus) -> &'static str {
-    match status.kind {
-        RunKind::Job => "of {len} tasks",
-        RunKind::Gauntlet => "of at most {len} pairs",
-        RunKind::Training => "of {len} generations",
-        RunKind::Tournament | RunKind::Optimization | RunKind::Unknown(_) => "of {len} pairs",
-    }
+fn units(status: &RunStatus) -> String {
+    let (most, unit) = match status.kind {
+        RunKind::Job => ("", "task"),
+        RunKind::Gauntlet => ("at most ", "pair"),
+        RunKind::Training => ("", "generation"),
+        RunKind::Tournament | RunKind::Optimization | RunKind::Unknown(_) => ("", "pair"),
+    };
+    let plural = if status.total == 1 { "" } else { "s" };
+    format!("of {most}{{len}} {unit}{plural}")
 }
 
 /// Writes how fast tasks end: `35/s`, `12/min` or `0.5/h`.

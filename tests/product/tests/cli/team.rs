@@ -44,6 +44,24 @@ async fn a_run_that_requires_a_promotion_does_not_begin_after_a_rejection() {
 }
 
 #[tokio::test]
+async fn a_test_that_has_used_all_openings_is_not_told_to_extend() {
+    let dir = tempfile::tempdir().unwrap();
+    let (mut cluster, agent) = one_agent(dir.path()).await;
+    let book = dir.path().join("book.epd");
+    std::fs::write(&book, "r6k/8/8/8/8/8/P7/6RK w - -\nr6k/8/8/8/8/8/1P6/6RK w - -\n").unwrap();
+    let run = format!(
+        "gauntlet run --candidate a=own@nodes=20 --baseline b=own@nodes=10 --plies-max 6 --pairs-min 1 --openings {}",
+        book.display()
+    );
+
+    let short = text(&typed(&agent, &format!("{run} --pairs-max 1")).await);
+    assert!(short.contains("gauntlet extend") && !short.contains("1 pairs"), "{short}");
+    let whole = text(&typed(&agent, &format!("{run} --pairs-max 2")).await);
+    assert!(whole.contains("needs more openings") && !whole.contains("gauntlet extend"), "{whole}");
+    assert_eq!(cluster.stop().await, Vec::<String>::new());
+}
+
+#[tokio::test]
 async fn an_engine_plays_itself_once_from_each_position_of_genfens() {
     let dir = tempfile::tempdir().unwrap();
     let (mut cluster, agent) = one_agent(dir.path()).await;
@@ -64,6 +82,7 @@ async fn an_engine_plays_itself_once_from_each_position_of_genfens() {
         typed(&agent, &format!("{run} --pairs 3 --run-id data --pgn {}", file.display())).await;
     assert!(text(&played).contains("net has played 6 games against itself"), "{played:?}");
     assert!(text(&played).contains("openings: 6 of 6,"), "{played:?}");
+    assert!(!text(&played).contains("net v net"), "it has no Elo against itself: {played:?}");
     let games = text(&typed(&agent, "games data").await);
     let starts = games.lines().filter_map(|line| line.strip_prefix("[FEN \"")?.strip_suffix("\"]"));
     assert_eq!(

@@ -167,7 +167,7 @@ pub(super) fn warnings(machine: &Machine, id: &RunId) -> Vec<String> {
     }
     all.extend(machine.is_stopped_test(id).then(|| {
         format!(
-            "its games are kept; once the nodes have its files, `ringrift retry {id}` continues it"
+            "its games are kept; once a node has the builds and files that it names, `ringrift retry {id}` continues it"
         )
     }));
     all
