@@ -230,7 +230,7 @@ async fn show_run(client: &Client, status: &RunStatus) {
     // Older agents lack the route, and the runs of a Training have no usage of their own.
     if let Ok(usage) = client.get::<UsageOfRun>(&format!("/runs/{}/usage", status.run_id)).await {
         if usage.amounts != UsageAmounts::default() {
-            output::line(&format!("used     {}", usage.amounts));
+            output::line(&format!("usage    {}", usage.amounts));
         }
         usage.budget.iter().for_each(|budget| output::line(&format!("budget   {budget}")));
     }

@@ -14,7 +14,7 @@ const ROWS: usize = 8;
 /// The plots show the generations of `status`.
 pub(super) fn show(status: &TrainingStatus, usage: &UsageOfRun) {
     let Some(training) = &usage.training else { return };
-    output::line(&format!("\nused: {}", usage.amounts));
+    output::line(&format!("\nusage: {}", usage.amounts));
     usage.budget.iter().for_each(|budget| output::line(&format!("budget: {budget}")));
     let all = usage.amounts.gpu_hours;
     if all > 0.0 {
