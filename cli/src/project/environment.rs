@@ -19,7 +19,7 @@ const OF_CONDA: [&str; 2] = ["environment.yml", "environment.yaml"];
 const SECONDARY: [&str; 2] = ["setup.py", ".python-version"];
 const NEVER: &str = "the environment never follows";
 const BY_COMMAND: &str = "install from such a file with --setup COMMAND";
-const OF_PDM: &str = "write their packages with `pdm export -f pylock -o pylock.toml`, and add `--setup ringrift-env`";
+const OF_PDM: &str = "write the packages to a file with `pdm export -f pylock -o pylock.toml`, and add `--setup ringrift-env`";
 const OF_PIXI: &str =
     "on nodes that have pixi, add `--setup true` and begin the command with `pixi run`";
 
