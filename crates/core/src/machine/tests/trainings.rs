@@ -128,6 +128,8 @@ struct Loop {
     wrong: Option<(&'static str, u32)>,
     /// The runs in which the first player loses all games, or whose shards have a tenth of the usual positions.
     bad: &'static [&'static str],
+    /// The newer champion wins every game of a meeting.
+    has_sweeps: bool,
     /// The trainings that want more games.
     too_early: &'static [&'static str],
     /// Further fields in the results of players and of trainers, each after a comma.
@@ -157,6 +159,7 @@ impl Loop {
             nodes: &["a"],
             wrong: None,
             bad: &[],
+            has_sweeps: false,
             too_early: &[],
             reports: [""; 2],
         };
@@ -309,7 +312,9 @@ impl Loop {
                     ..game(if wins { Score::Win } else { Score::Loss })
                 };
                 // Every fourth pair of a meeting is level, so its rating is finite.
-                let is_level = matches!(run.spec, RunSpec::Tournament(_)) && index % 4 == 3;
+                let is_level = matches!(run.spec, RunSpec::Tournament(_))
+                    && index % 4 == 3
+                    && !self.has_sweeps;
                 let wins = !is_weak && !is_bad;
                 WorkResult {
                     text: "{}".into(),

@@ -4,6 +4,8 @@ use alloc::format;
 use alloc::string::{String, ToString as _};
 use alloc::vec::Vec;
 
+use ringrift_stats::Score;
+
 use super::repairs::STRAGGLER_FACTOR;
 use crate::limit_usage::NEAR_PERCENT;
 use crate::limits;
@@ -72,11 +74,16 @@ impl Machine {
                 .last()
                 .copied()
                 .map(Stage::Rate))?;
-            self.run(&stage.run(&training.id, number)?)
+            Some((self.run(&stage.run(&training.id, number)?)?, it.gate.is_some()))
         });
-        let run = runs.next()?;
+        let (run, is_gate) = runs.next()?;
         let pairs = run.ledger.pairs.first().filter(|it| it.len() >= EQUAL_PAIRS_MIN)?;
         let first = pairs.iter().next()?.1.games;
+        // Early champions often win every game against each other, and only a gate decides anything by that.
+        let is_sweep = first[0].score == first[1].score && first[0].score != Score::Draw;
+        if is_sweep && !is_gate {
+            return None;
+        }
         let are_equal = first.iter().all(|game| game.plies == 0)
             && pairs.iter().all(|(_, it)| it.games == first);
         are_equal.then(|| format!(

@@ -122,3 +122,11 @@ fn thousands_of_champions_are_all_rated_and_few_are_kept() {
     assert_eq!((kept.len(), &kept[..3]), (129, &[0, 64, 128][..]));
     assert!(kept.ends_with(&Vec::from_iter(2_069..=2_100)));
 }
+
+#[test]
+fn a_champion_that_wins_every_game_of_its_rating_match_gets_no_warning() {
+    let mut world = Loop::new(TrainingSpec { rating_pairs: 12, ..gated(GateMode::None, 2, 1) }, 2);
+    world.has_sweeps = true;
+    assert!(world.rest().ratings().unwrap().has_sweep);
+    assert!(!world.warnings().contains("the same result"), "{}", world.warnings());
+}
