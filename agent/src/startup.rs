@@ -287,7 +287,7 @@ impl Agent {
             "no swim".to_owned()
         };
         format!(
-            "ringrift-agent {} listens on http://{} ({swim}, {raft}), {reserve}stores in {}",
+            "ringrift-agent {} listens on http://{} ({swim}, {raft}), {reserve}keeps its data in {}",
             self.service.app.requests.node_id,
             self.base.http_listen,
             self.base.data_dir.path().display()

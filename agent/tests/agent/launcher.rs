@@ -19,7 +19,7 @@ pub(crate) async fn launch(command: &mut Command, data_dir: &Path) -> (Child, St
     let greeting = tokio::time::timeout(Duration::from_secs(60), lines.next_line()).await;
     let greeting = greeting.unwrap().unwrap().unwrap();
     let stored = data_dir.canonicalize().unwrap().display().to_string();
-    assert!(greeting.ends_with(&format!("stores in {stored}")), "{greeting}");
+    assert!(greeting.ends_with(&format!("keeps its data in {stored}")), "{greeting}");
     let address = greeting.split("http://").nth(1).and_then(|rest| rest.split(' ').next());
     (child, address.unwrap().to_owned())
 }

@@ -47,7 +47,7 @@ pub(crate) async fn probe() -> Result<ExitCode, Failure> {
 /// The table of the nodes, and below it their GPUs that do not work.
 pub(crate) fn text(Nodes { nodes, mut drained }: Nodes) -> String {
     if nodes.is_empty() && drained.is_empty() {
-        return "no node has reported its capacity yet".to_owned();
+        return "no node offers to run tasks".to_owned();
     }
     let mut header = vec!["node", "processors", "memory MiB", "gpus", "free disk MiB", "new tasks"];
     if nodes.iter().any(|node| node.price.is_some()) {

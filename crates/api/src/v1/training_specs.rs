@@ -71,7 +71,7 @@ pub(super) fn admit_archive(app: &AppState, field: &str, spec: &StoredSpec) -> R
     if settings.bucket.is_none() {
         return Err(Failure::invalid(
             field,
-            "needs an object store; start the agents with --store",
+            "needs an object store; start the agents with --store, or set the chart's store.url",
         ));
     }
     let tenant = spec.pools().next().and_then(pool::scope).or_else(isolation::own_queue);

@@ -35,7 +35,7 @@ use crate::run::JobSpec;
 use crate::run::{Run, RunSpec};
 use crate::time::Moment;
 use crate::training::{
-    Generation, Initial, Model, Order, Stage, Training, TrainingChange, TrainingState,
+    GateMode, Generation, Initial, Model, Order, Stage, Training, TrainingChange, TrainingState,
     TrainingStep, decimal, for_training,
 };
 
@@ -336,8 +336,10 @@ impl Planner<'_> {
         let decided =
             if spec.react.has_reviews() { self.training.last_review().0 } else { *settled };
         if next > decided + ahead {
+            let has_verdicts = spec.gate_mode() != GateMode::None || spec.react.has_reviews();
+            let awaited = if has_verdicts { "verdict on" } else { "training of" };
             return Some(Ruling::Wait(format!(
-                "g{next} is played after the verdict on g{}",
+                "g{next} is played after the {awaited} g{}",
                 next - ahead
             )));
         }
