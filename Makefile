@@ -68,7 +68,7 @@ site: ## the documents as a site, in target/site
 	@packaging/site $(TARGET)/site
 
 ##@ Longer checks
-.PHONY: verify test-full sim chaos jax pytorch katago variants spot soak gossip slurm azurite systemd browser receivers releases installs empty-root
+.PHONY: verify test-full sim chaos jax pytorch katago variants story spot soak gossip slurm azurite systemd browser receivers releases installs empty-root
 
 verify: ## format, lints, rules, generated files, licences, documentation; writes nothing
 	@tests/scripts/all verify
@@ -102,6 +102,11 @@ katago: debug ## examples/katago through two killed machines; the real scripts w
 variants: test-wheel ## examples/variants: Fairy-Stockfish plays giveaway, three-check and shogi, and broken engines forfeit
 	@tests/scripts/packages fairy-stockfish
 	@tests/scripts/programs/run $(TARGET)/test-wheel tests/scripts/programs/variants.py
+
+story: test-wheel ## the tutorial with a laptop, a head, two rented machines and a bucket, in network namespaces (needs micromamba)
+	@tests/scripts/packages python3-venv util-linux mount iproute2 nftables curl hostname
+	@rm -rf $(TARGET)/story && python3 -m pip download --quiet --dest $(TARGET)/story $(TARGET)/test-wheel/*.whl
+	@server=$$(tests/scripts/seaweedfs) && WHEELS=$(TARGET)/story SEAWEEDFS=$$server tests/scripts/network/run story.py $(DEBUG)
 
 spot: static ## a Training and long tasks for ten minutes while all machines vanish, then a restore from the store
 	@tests/scripts/packages python3

@@ -5,9 +5,7 @@ import connect4
 
 import ringrift
 
-loop = ringrift.Training(
-    "connect4", games=1000, games_per_shard=200, generations=10, baselines=["random"], archive=True
-)
+loop = ringrift.Training("connect4", games=1000, games_per_shard=200, generations=10, baselines=["random"])
 
 
 @loop.init

@@ -190,6 +190,7 @@ def nodes(laptop: Computer) -> dict[str, Any]:
 def connect(head: Computer, laptop: Computer, machines: list[Machine]) -> list[Rental]:
     head.begin(take("head", "ringrift-agent").commands)
     wait_for("the head is ready", lambda: "ready: offers" in head.machine.log(), PATIENCE_SECONDS)
+    head.follow(take("head", "cluster backup"))
     line = line_to_paste(head, "ca invite", "node").commands
     rentals = [Rental(machine, f"rented-{number}", line) for number, machine in enumerate(machines, 1)]
     laptop.follow(line_to_paste(head, "token create", "laptop"))
@@ -294,12 +295,14 @@ def read_bill(laptop: Computer, survivor: Rental, victim: Rental) -> None:
         assert math.isclose(row["cost"], row["cpu_hours"] * PRICE / cpus, rel_tol=0.05), row
 
 
-def end_rentals(head: Computer, laptop: Computer, survivor: Rental) -> None:
+def end_rentals(head: Computer, laptop: Computer, survivor: Rental, victim: Rental) -> None:
     block = take("head", "ringrift drain")
     block.commands = re.sub(rf"{survivor.hostname}-\w+", survivor.node, block.commands)
     head.follow(block)
     assert survivor.terminal.wait(timeout=PATIENCE_SECONDS) == 0
-    head.follow(take("head", "cluster backup"))
+    block = take("head", "ca revoke")
+    block.commands = re.sub(rf"{victim.hostname}-\w+", victim.node, block.commands)
+    head.follow(block)
     # The results do not depend on the rented machines.
     laptop.run("ringrift training model connect4 -o again; cmp again/weights.json champion/weights.json")
 
@@ -319,6 +322,6 @@ with network(5) as (first, second, third, fourth, fifth):
     fetch_model(laptop)
     fetch_games(laptop, bucket)
     read_bill(laptop, survivor, victim)
-    end_rentals(head, laptop, survivor)
+    end_rentals(head, laptop, survivor, victim)
     assert not UNUSED, f"these blocks have not run: {UNUSED}"
     print("the Training outlasted a killed machine, and its model, its games and its cost are right")
