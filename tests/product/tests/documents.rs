@@ -20,6 +20,7 @@ const DOCUMENTS: &[&str] = &[
     "README.md",
     "docs/tutorials/install.md",
     "docs/tutorials/rented.md",
+    "docs/tutorials/whole-story.md",
     "docs/tutorials/kubernetes.md",
     "docs/tutorials/sweep.md",
     "docs/tutorials/gauntlet.md",
@@ -145,10 +146,11 @@ fn the_guide_submits_every_example() {
     }
 }
 
-/// `make test-full` runs that file, since it needs PyTorch.
+/// `make test-full` runs these files.
 #[test]
-fn the_training_tutorial_shows_its_example() {
+fn the_readme_and_the_training_tutorial_show_their_examples() {
     let read = |path| fs::read_to_string(root().join(path)).unwrap();
+    assert!(read("README.md").contains(&read("examples/connect4/loop.py")));
     assert!(read("docs/tutorials/training.md").contains(&read("examples/openspiel/loop.py")));
 }
 
@@ -194,13 +196,20 @@ fn in_order() -> Vec<Block> {
     first
 }
 
+/// The step that runs a block. All Python of a document runs as one program, in the place of its last block.
+fn step_of(steps: &[Block], at: usize) -> usize {
+    if steps[at].language != "python" {
+        return at;
+    }
+    steps.iter().rposition(|block| is_python(block, &steps[at].document)).unwrap()
+}
+
 /// One program out of all Python of a document: later blocks use what earlier ones made.
 fn program(steps: &[Block], at: usize) -> String {
     let document = &steps[at].document;
-    let is_last = !steps[at + 1..].iter().any(|later| is_python(later, document));
     let all = steps.iter().filter(|block| is_python(block, document));
     let text: String = all.map(|block| block.commands.as_str()).collect();
-    if is_last {
+    if step_of(steps, at) == at {
         format!("python3 - <<'END_OF_PROGRAM'\n{text}END_OF_PROGRAM\n")
     } else {
         String::new()
@@ -259,7 +268,8 @@ fn the_commands_of_the_documents_do_what_is_shown() {
     println!("{}", String::from_utf8_lossy(&reader.stdout));
     for (number, block) in blocks.iter().enumerate() {
         let Block { document, line, commands, .. } = block;
-        let Ok(output) = fs::read(steps.join(format!("{number:03}.out"))) else {
+        let step = step_of(&blocks, number);
+        let Ok(output) = fs::read(steps.join(format!("{step:03}.out"))) else {
             panic!(
                 "{document}:{line} did not run: {}\n{commands}",
                 String::from_utf8_lossy(&reader.stderr)
