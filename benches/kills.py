@@ -182,8 +182,9 @@ def one_run(agents: Agents, count: int, mark: str) -> None:
 def sweep_of_the_documentation(agents: Agents) -> None:
     """Runs the first program of the package's README, and kills the agent that it asks."""
     root = Path(__file__).parents[1]
-    program = (root / "clients/python/README.md").read_text().split("```python\n")[1].split("```")[0]
-    slow = "import time; time.sleep(0.3)\n" + (root / "tests/scripts/documents/files/train.py").read_text()
+    readme = (root / "clients/python/README.md").read_text()
+    program = readme.split("```python\n")[1].split("```")[0]
+    slow = "import time; time.sleep(0.3)\n" + readme.split("cat > train.py <<'END'\n")[1].split("END\n")[0]
     (agents.folder / "train.py").write_text(slow)
     token = agents.token
     settings = {**os.environ, "RINGRIFT_AGENTS": ",".join(agents.addresses), "RINGRIFT_CLUSTER_AUTH_TOKEN_FILE": str(token)}
