@@ -5,6 +5,7 @@ use std::time::Duration;
 use ringrift_product::cluster::Observation;
 use serde_json::{Value, json};
 
+use crate::e2e::day_two::RELEASE;
 use crate::e2e::lab::{Checked, LIMIT, Lab, holds};
 
 /// Sixteen generations on a machine that also has three nodes and the control plane.
@@ -13,6 +14,8 @@ const WHOLE: Duration = Duration::from_secs(900);
 const PYTORCH: &str = "docker.io/local/pytorch:1";
 
 pub(crate) fn an_outage_and_a_drain_change_no_model(lab: &Lab) -> Checked<()> {
+    // No pool grows during the outage, so the trainer's must outlast a slow generation. The lab's pools idle for only 10 s.
+    lab.shell(&format!("helm upgrade ringrift charts/ringrift {RELEASE} --reset-then-reuse-values --set runners.idleSeconds=300"))?;
     lab.show("anna apply --filename examples/hexzero/kubernetes.yaml")?;
     let status = lab.wait("rrtr/hex", LIMIT, |status| status["succeeded"].as_u64() >= Some(2))?;
     let run = status["runId"].as_str().ok_or("no run")?;
