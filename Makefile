@@ -9,6 +9,9 @@ DEBUG = $(TARGET)/debug
 DEMO = $(TARGET)/demo
 MACHINE = $(shell uname -m)-unknown-linux-gnu
 STATIC = $(TARGET)/$(MACHINE)/release
+# The prefix of the tools for a MACHINE of another architecture, such as `aarch64-linux-gnu-`.
+CROSS = $(if $(filter $(shell uname -m)-%,$(MACHINE)),,$(subst -unknown,,$(MACHINE))-)
+ARM64 = aarch64-unknown-linux-gnu
 CACHE = $(or $(RINGRIFT_CACHE),$(or $(XDG_CACHE_HOME),$(HOME)/.cache)/ringrift)
 SEEDS ?= 200
 # Import groups are unstable in rustfmt.toml; as an argument they work on the stable toolchain.
@@ -54,7 +57,7 @@ fix: ## rewrite what can be rewritten: format, lints, generated files
 
 wheel: static ## a Python package with the three static programs inside, in target/wheel
 	@rm -f $(TARGET)/wheel/ringrift-*.whl
-	@clients/python/wheel $(STATIC) $(TARGET)/wheel
+	@STRIP=$(CROSS)strip clients/python/wheel $(STATIC) $(TARGET)/wheel
 
 image: static ## target/image/ringrift.tar, without a container engine (with one: packaging/image/Dockerfile)
 	packaging/build-static $(MACHINE) --bins -p ringrift-controller
@@ -68,7 +71,7 @@ site: ## the documents as a site, in target/site
 	@packaging/site $(TARGET)/site
 
 ##@ Longer checks
-.PHONY: verify test-full sim chaos jax pytorch katago variants story spot soak gossip slurm azurite systemd browser receivers releases installs empty-root
+.PHONY: verify test-full sim chaos jax pytorch katago variants story spot soak gossip slurm azurite systemd arm64 browser receivers releases installs empty-root
 
 verify: ## format, lints, rules, generated files, licences, documentation; writes nothing
 	@tests/scripts/all verify
@@ -131,6 +134,11 @@ azurite: debug ## backups to the emulator of Azure Storage and restores from it,
 systemd: wheel ## the agent under a real systemd with cgroup v2, in an emulated machine: limits of tasks, restarts of the agent
 	@tests/scripts/packages qemu-system-x86 debootstrap debian-archive-keyring e2fsprogs util-linux binutils
 	@tests/scripts/systemd/run $(STATIC)
+
+arm64: ## cross-build the wheel for arm64, and run a Job and a gauntlet with it in an emulated machine
+	@tests/scripts/packages gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-system-arm debootstrap debian-archive-keyring cpio
+	rustup target add $(ARM64) && $(MAKE) wheel MACHINE=$(ARM64)
+	@tests/scripts/arm64/run $(TARGET)/wheel
 
 browser: test-wheel ## each page in Chromium, with axe-core; writes docs/pages/*.png, and all pictures into target/pictures
 	@tests/scripts/packages chromium-headless-shell fonts-dejavu-core

@@ -20,6 +20,8 @@ from hatchling.metadata.core import load_toml
 from hatchling.metadata.plugin.interface import MetadataHookInterface
 
 PROGRAMS = {"Linux": ("ringrift", "ringrift-agent", "ringrift-match"), "Darwin": ("ringrift",)}
+# The field `e_machine` of an ELF header, since the programs may be cross-built.
+ELF_MACHINES = {b"\x3e\x00": "x86_64", b"\xb7\x00": "aarch64"}
 CLIENT = "clients/python"
 BUILD_TOOLS = {"cargo": "Rust with rustup", "make": "GNU Make", "cc": "a C compiler", "strip": "binutils"}
 CLIENT_ALONE = f"For the Python client alone, run `pip install {CLIENT}` in a clone."
@@ -78,9 +80,10 @@ def compile_programs(root: Path, destination: Path) -> None:
 
 def platform_of(programs: List[Path]) -> str:
     """The platform tag. Static programs run on any Linux. A dynamic one names its loader in its first page."""
-    machine = platform.machine()
     if platform.system() == "Darwin":
-        return f"macosx_11_0_{machine}"
-    if any(b"/ld-linux" in program.read_bytes()[:4_096] for program in programs):
+        return f"macosx_11_0_{platform.machine()}"
+    first_pages = [program.read_bytes()[:4_096] for program in programs]
+    machine = ELF_MACHINES.get(first_pages[0][18:20], platform.machine())
+    if any(b"/ld-linux" in page for page in first_pages):
         return f"linux_{machine}"
     return f"manylinux_2_17_{machine}.musllinux_1_1_{machine}"
