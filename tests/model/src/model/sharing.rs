@@ -46,7 +46,16 @@ impl Model {
     pub(super) fn served(&self, row: &Row, more: u64) -> u64 {
         let test = self.test_of(row).expect("a pair");
         let times = self.playing_times.get(&group(row));
-        let time = times.map_or(0, |times| *times.of_test.get(&test).unwrap_or(&times.most));
+        let time = times.map_or(0, |times| {
+            let played = *times.of_test.get(&test).unwrap_or(&times.most);
+            let mut turn = 2_048;
+            while turn < 262_144 && 8 * 2 * turn <= times.most {
+                turn *= 2;
+            }
+            let whole_turns = played / turn;
+            let left_of_turn = turn - played % turn;
+            whole_turns * turn + left_of_turn
+        });
         time + (self.held_by_test(row) + more + 1) * cpu_time(row, 600_000)
     }
 

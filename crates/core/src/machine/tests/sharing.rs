@@ -52,8 +52,19 @@ impl Bench {
     }
 }
 
-/// The percentage of the used CPU time that each test gets on one node. The first one has waited for `head_start` seconds.
+struct Played {
+    /// The percentage of the used CPU time that each test got.
+    shares: Vec<u64>,
+    /// Pairs that did not follow one of their own test, and so had to start their engines.
+    starts: usize,
+}
+
 fn shares(cpus: u32, tick: Span, head_start: u64, tests: &[Test]) -> Vec<u64> {
+    play(cpus, tick, head_start, tests).shares
+}
+
+/// Plays the tests on one node. The first one has waited for `head_start` seconds.
+fn play(cpus: u32, tick: Span, head_start: u64, tests: &[Test]) -> Played {
     let mut bench = Bench::with_cpus(cpus);
     for (number, test) in tests.iter().enumerate() {
         bench.submit_test(number, *test);
@@ -61,13 +72,21 @@ fn shares(cpus: u32, tick: Span, head_start: u64, tests: &[Test]) -> Vec<u64> {
     }
     let mut playing = Vec::new();
     let mut used = vec![0; tests.len()];
+    let mut starts = 0;
     for at in 0..TICKS {
+        let mut loaded = vec![0; tests.len()];
         for (_end, number, held) in playing.extract_if(.., |(end, _, _)| *end == at) {
             bench.complete_with(held, Some(pair_result(true))).unwrap();
             bench.plan(&format!("{number}"));
+            loaded[number] += 1;
         }
         for held in bench.claim_all() {
             let number = bench.test_of(held.0).unwrap();
+            if loaded[number] > 0 {
+                loaded[number] -= 1;
+            } else {
+                starts += 1;
+            }
             bench.start(held).unwrap();
             playing.push((at + tests[number].ticks, number, held));
         }
@@ -75,7 +94,14 @@ fn shares(cpus: u32, tick: Span, head_start: u64, tests: &[Test]) -> Vec<u64> {
         bench.now += tick.0;
     }
     let all: u64 = used.iter().sum();
-    used.iter().map(|own| 100 * own / all).collect()
+    Played { shares: used.iter().map(|own| 100 * own / all).collect(), starts }
+}
+
+#[test]
+fn tests_that_outnumber_the_slots_take_turns_of_many_pairs() {
+    let Played { shares, starts } = play(4, Span(100), 0, &[test(1, 8); 6]);
+    assert!(shares.iter().all(|share| (15..=18).contains(share)), "{shares:?}");
+    assert!(starts < 100, "{starts} of 1,440 pairs started their engines");
 }
 
 #[test]

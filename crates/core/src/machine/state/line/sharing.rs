@@ -3,6 +3,7 @@
 //! Example: `ltc` has 500 pairs in line and plays on 7 slots. `stc` came later and plays on 1. It is served less, so its pairs go
 //! first until both play on 4. A test's service is the CPU time that it has played, and an advance for each pair that it holds.
 //! The advance divides the slots at once. The time decides the odd ones, and all of them if there are fewer slots than tests.
+//! Those slots change hands only after a turn, since a node must then start other engines.
 //!
 //! Only the least served rival stands in line, with the age of its own pair. So no pair passes an older item of a Job.
 
@@ -31,6 +32,12 @@ const CPU_MILLI_MIN: u32 = 1_000;
 const ADVANCE: Span = Span::seconds(600);
 /// No test falls further behind than a pair of this length. So a pause, or a low parallelism, gives it no claim to the next days.
 const LAG_MAX: Span = Span::seconds(3_600);
+/// The test that has played most has had at least so many turns, so the shares are about equal at any moment.
+const TURNS_MIN: u64 = 8;
+/// Some starts of an engine.
+const TURN_MIN: Span = Span(1 << 11);
+/// About four minutes. Two turns are shorter than the advance, so a turn moves only an odd slot.
+const TURN_MAX: Span = Span(1 << 18);
 
 /// The milliseconds of CPU time that tests have played, by queue and priority. Only their differences matter.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -46,6 +53,16 @@ struct Times {
 impl Times {
     fn of(&self, test: &RunId) -> u64 {
         self.of_test.get(test).copied().unwrap_or(self.most)
+    }
+
+    /// The time by which a test is ordered. It falls during a turn, so the test keeps its slot, and leaps when the turn ends.
+    fn in_turns(&self, test: &RunId) -> u64 {
+        // With a power of two, a turn that grows still ends where a shorter one would.
+        let turn = 1 << (self.most / TURNS_MIN).clamp(TURN_MIN.0, TURN_MAX.0).ilog2();
+        let time = self.of(test);
+        let played_in_turn = time % turn;
+        let turn_end = (time - played_in_turn).saturating_add(turn);
+        turn_end - played_in_turn
     }
 
     fn enter(&mut self, test: &RunId) {
@@ -155,7 +172,7 @@ impl<'a> Test<'a> {
     ) -> Option<Self> {
         let test = test_of(facts, run)?;
         let times = facts.playing_times.0.get(queue).and_then(|of_queue| of_queue.get(&priority));
-        let time = times.map_or(0, |times| times.of(test));
+        let time = times.map_or(0, |times| times.in_turns(test));
         let held = index.runs.get(run).map_or(0, |of_run| of_run.claimed + of_run.running);
         Some(Self { run, priority, held, time })
     }
