@@ -31,9 +31,15 @@ def firewall(*rules: str) -> None:
     subprocess.run(["nft", "-f", "-"], input="\n".join(lines).encode(), check=True)
 
 
+def pieces(document: str) -> list[tuple[str, str, str]]:
+    """The fenced blocks and the hidden patterns of a document: a block's kind and text, or else the patterns."""
+    piece = r"^```([^\n]*)\n(.*?)^```$|^<!-- expect\n(.*?)^-->$"
+    return re.findall(piece, (ROOT / document).read_text(), re.MULTILINE | re.DOTALL)
+
+
 def blocks(document: str, kind: str) -> list[str]:
     """The blocks of a document that begin with these words, such as `sh head`."""
-    return re.findall(f"^```{kind}\n(.*?)^```", (ROOT / document).read_text(), re.MULTILINE | re.DOTALL)
+    return [body for own_kind, body, _patterns in pieces(document) if own_kind == kind]
 
 
 @dataclass
@@ -65,8 +71,7 @@ def has_line(text: str, parts: list[str]) -> bool:
 def read_page(document: str) -> list[Block]:
     """The blocks of commands that name their place, in order."""
     found: list[Block] = []
-    pieces = r"^```([^\n]*)\n(.*?)^```$|^<!-- expect\n(.*?)^-->$"
-    for kind, body, patterns in re.findall(pieces, (ROOT / document).read_text(), re.MULTILINE | re.DOTALL):
+    for kind, body, patterns in pieces(document):
         if kind.startswith("sh "):
             found.append(Block(kind.removeprefix("sh "), body))
         elif kind == "text":
