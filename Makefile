@@ -10,7 +10,7 @@ DEMO = $(TARGET)/demo
 MACHINE = $(shell uname -m)-unknown-linux-gnu
 STATIC = $(TARGET)/$(MACHINE)/release
 # The prefix of the tools for a MACHINE of another architecture, such as `aarch64-linux-gnu-`.
-CROSS = $(if $(filter $(shell uname -m)-%,$(MACHINE)),,$(subst -unknown,,$(MACHINE))-)
+export CROSS = $(if $(filter $(shell uname -m)-%,$(MACHINE)),,$(subst -unknown,,$(MACHINE))-)
 ARM64 = aarch64-unknown-linux-gnu
 CACHE = $(or $(RINGRIFT_CACHE),$(or $(XDG_CACHE_HOME),$(HOME)/.cache)/ringrift)
 SEEDS ?= 200
@@ -57,7 +57,7 @@ fix: ## rewrite what can be rewritten: format, lints, generated files
 
 wheel: static ## a Python package with the three static programs inside, in target/wheel
 	@rm -f $(TARGET)/wheel/ringrift-*.whl
-	@STRIP=$(CROSS)strip clients/python/wheel $(STATIC) $(TARGET)/wheel
+	@clients/python/wheel $(STATIC) $(TARGET)/wheel
 
 image: static ## target/image/ringrift.tar, without a container engine (with one: packaging/image/Dockerfile)
 	packaging/build-static $(MACHINE) --bins -p ringrift-controller
