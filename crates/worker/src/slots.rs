@@ -35,6 +35,8 @@ const BATCH_TASKS_MAX: usize = (AHEAD_OF_SLOT_MAX / LOW_PART) as usize;
 const REMEMBERED: usize = 32;
 /// After a change of the work type, each attempt that ends allows this many more items in advance.
 const AHEAD_OF_ATTEMPT: u32 = 2;
+/// A slot waits for the report of a pair for at most this part of a pair's time, so a slow link costs little.
+const REPORT_WAIT_PART: u32 = 20;
 
 /// Cheap to clone.
 #[derive(Debug, Clone)]
@@ -246,6 +248,12 @@ impl Workload {
         u32::try_from(time.as_micros() * self.took.len() as u128 / took).unwrap_or(u32::MAX)
     }
 
+    /// The mean time of the last attempts; zero if none is known.
+    fn mean(&self) -> Duration {
+        let count = u32::try_from(self.took.len()).unwrap_or(u32::MAX);
+        self.took.iter().sum::<Duration>().checked_div(count).unwrap_or_default()
+    }
+
     /// Whether its attempts are known to take too long to be held in advance.
     fn is_long(&self) -> bool {
         if self.took.is_empty() { self.was_long } else { self.attempts_in(HELD_AHEAD) == 0 }
@@ -305,6 +313,31 @@ impl Slot {
         state.note(self.place.work_type, 1, took);
         state.taken() <= 1
     }
+
+    /// Whether the next pair is claimed only when a slot is free, after one that took this long.
+    pub(super) fn has_long_pairs(&self, took: Duration) -> bool {
+        self.time_of_pair(took) > HELD_AHEAD
+    }
+
+    fn time_of_pair(&self, took: Duration) -> Duration {
+        self.place.slots.state().pairs.mean().max(took)
+    }
+
+    /// Leaves after the `report` of a test's pair. A claim that overtook the result would count the pair as held, and the slot
+    /// would go to another test.
+    pub(super) async fn leave_after<T>(
+        self,
+        took: Duration,
+        mut report: impl Future<Output = T> + Unpin,
+    ) -> T {
+        let wait_max = self.time_of_pair(took) / REPORT_WAIT_PART;
+        let reported = tokio::time::timeout(wait_max, &mut report).await;
+        self.leave(took);
+        match reported {
+            Ok(end) => end,
+            Err(_elapsed) => report.await,
+        }
+    }
 }
 
 impl Turn {
@@ -337,6 +370,20 @@ mod tests {
     use super::*;
 
     const MS: Duration = Duration::from_millis(1);
+
+    #[tokio::test(start_paused = true)]
+    async fn no_claim_follows_a_pair_before_its_report_unless_that_is_slow() {
+        let slots = Slots::new(1);
+        for (report_takes, wanted) in [(40 * MS, 0), (60 * MS, 1)] {
+            let slot = slots.take_place(PAIR).slot().await.unwrap();
+            let report = std::pin::pin!(async {
+                tokio::time::sleep(report_takes).await;
+                slots.wanted()
+            });
+            assert_eq!(slot.leave_after(1_000 * MS, report).await, wanted);
+            assert_eq!(slots.wanted(), 1);
+        }
+    }
 
     #[tokio::test(start_paused = true)]
     async fn short_tasks_are_claimed_in_advance_and_long_ones_are_not() {

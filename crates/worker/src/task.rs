@@ -20,6 +20,7 @@ mod streamed;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -350,13 +351,25 @@ pub(super) async fn run(
         () = holding.left() => return ItemEnd::Settled,
     };
     let _handing_in = context.runners.expect_stream(item);
-    // The run may have no more tasks at once than it has now, and this node would be idle until it hears of the result.
-    attempt.is_awaited |= slot.leave(context.reporter.now().saturating_sub(attempt.begun));
+    let took = context.reporter.now().saturating_sub(attempt.begun);
+    let is_of_test = item.work_type == PAIR && item.training.is_none();
+    let kept_slot = if is_of_test && slot.has_long_pairs(took) {
+        attempt.is_awaited = true;
+        Some(slot)
+    } else {
+        // The run may have no more tasks at once than it has now, and this node would be idle until it hears of the result.
+        attempt.is_awaited |= slot.leave(took);
+        None
+    };
     if let (Some(on_gpu), Some(has_failed)) = (on_gpu, finished.ending.has_failed()) {
         context.runners.gpu_tasks.end(on_gpu, item, has_failed);
     }
     uploads.finish(attempt, &finished).await;
-    report(prepared, finished, holding, context).await
+    let report = pin!(report(prepared, finished, holding, context));
+    match kept_slot {
+        Some(slot) => slot.leave_after(took, report).await,
+        None => report.await,
+    }
 }
 
 impl Prepared {
