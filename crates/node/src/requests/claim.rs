@@ -515,7 +515,8 @@ async fn serve(consensus: Consensus, mut arriving: mpsc::Receiver<Waiter>) {
                 true
             }
         };
-        applied.borrow_and_update();
+        // An entry may have been applied just as another branch won, and no later one need follow.
+        is_look_due |= applied.borrow_and_update().has_changed();
         let (leads, leader) = {
             let now = leadership.borrow_and_update();
             (now.is_leader, now.leader.clone())
