@@ -8,6 +8,7 @@
 
 mod backup;
 mod bully;
+mod claims;
 mod compaction;
 mod duties;
 mod failover;
