@@ -16,10 +16,10 @@ WAIT_SECONDS_MAX = 120
 
 
 @contextmanager
-def launch(programs: Path, slots: int = 0) -> Iterator[tuple[str, str, Path]]:
+def launch(programs: Path, slots: int = 0, *flags: str) -> Iterator[tuple[str, str, Path]]:
     """Yields the agent's URL, token and home directory. An error in its log ends the program."""
     command = [f"{programs}/ringrift-agent", "--listen=127.0.0.1:0", "--swim-port=0", "--raft-port=0"]
-    command += [f"--slots={slots}", "--disk-limit=100", "--log=error"]
+    command += [f"--slots={slots}", "--disk-limit=100", "--log=error", *flags]
     token = secrets.token_hex()
     env = {"PATH": os.defpath, "RINGRIFT_CLUSTER_AUTH_TOKEN": token}
     with (

@@ -39,8 +39,8 @@ class Agent:
 
 
 @contextmanager
-def running(slots: int) -> Iterator[Agent]:
+def running(slots: int, *flags: str) -> Iterator[Agent]:
     """Starts the agent in the directory that the first argument names. An error in its log fails the check."""
     os.environ["no_proxy"] = "127.0.0.1"
-    with launch(Path(sys.argv[1]), slots) as agent:
+    with launch(Path(sys.argv[1]), slots, *flags) as agent:
         yield Agent(*agent)

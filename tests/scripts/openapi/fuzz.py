@@ -5,6 +5,7 @@ import os
 import re
 import socket
 import subprocess
+import tempfile
 from pathlib import Path
 
 from agent import running
@@ -16,10 +17,10 @@ CHECKS = "not_a_server_error,status_code_conformance,content_type_conformance,re
 #: Only these writes are tried. Others may start programs, call other hosts, or change members, modes or tokens.
 WRITES = re.compile(r"/(work|queues|sessions|raft/lock|elo|uploads)\b|/data(/missing|/\{digest\}/name)?$")
 #: Streams do not end, and the others start a program or ask other nodes.
-SKIPPED = re.compile(r"/stream|/git/|/backup|/logs|/usage")
+SKIPPED = re.compile(r"/stream|/git/|/backup|/logs|/usage|/work/\{work_id\}/utilization")
 
 assert not Path("/proc/net/route").read_text().splitlines()[1:], f"not isolated: {socket.if_nameindex()}"
-with running(slots=0) as agent:
+with tempfile.TemporaryDirectory() as store, running(0, f"--store={store}") as agent:
     for sample in SAMPLES.values():
         agent.ok(*sample({}))
     document = agent.ok("GET /openapi.json")
