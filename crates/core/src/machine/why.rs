@@ -342,7 +342,7 @@ impl Explainer<'_> {
     fn nodes(&self, kind: TypeAndNeeds<'_>, item: Option<WorkId>) -> Option<Reason> {
         if let Some(pool) = pool::among(&kind.1.capabilities) {
             let obstacle = self.obstacles.get(pool).cloned();
-            if obstacle.is_some() || !self.machine.runners().any(|(of, _, _)| of == pool) {
+            if obstacle.is_some() || !self.has_runner(pool) {
                 return Some(Reason::Runners { pool: pool.into(), obstacle });
             }
         }
@@ -358,6 +358,12 @@ impl Explainer<'_> {
             return Some(reason);
         }
         if demand.is_nothing() { None } else { self.no_room(kind, item) }
+    }
+
+    /// A runner that starts states its capacity first, and counts from its first claim.
+    fn has_runner(&self, pool: &str) -> bool {
+        let has_claimed = |node: &NodeId| !self.all_known || self.claimers.contains_key(node);
+        self.machine.runners().any(|(of, node, _)| of == pool && has_claimed(node))
     }
 
     /// Whether a node takes items of this kind, whatever their size. A node that never claimed may take any.

@@ -9,6 +9,7 @@ use crate::command::{Claim, Command, FORMAT};
 use crate::data::{BlobId, DataChange};
 use crate::id::{QueueName, WorkId};
 use crate::limits;
+use crate::machine::Claimer;
 use crate::provenance::{AttemptReport, FailedOutputs, ProvenanceChange};
 use crate::queue::artifact::{Artifact, Checkpoint};
 use crate::queue::pool::{self, Obstacle};
@@ -152,6 +153,20 @@ fn offer(node: &str) -> Command {
         capacity: Some(capacity),
         by: ReportedBy::Agent,
     }
+}
+
+#[test]
+fn an_item_waits_for_a_runner_that_has_not_claimed_yet() {
+    let mut bench = two_tenants();
+    bench.apply(offer(OURS)).expect("offered");
+    let of_agent = Claimer {
+        node: "agent".parse().unwrap(),
+        capabilities: [].into(),
+        labels: [].into(),
+        work_types: [].into(),
+    };
+    let told = bench.machine.explain(&[of_agent]).why(WorkId(1))[0].to_string();
+    assert_eq!(told, "it waits for the first runner of the pool lab:gpu");
 }
 
 #[test]
