@@ -262,7 +262,8 @@ pub(crate) async fn run(
             (id, TrainingAction::Retrain { model: from, reason, drop_games })
         }
         Training::Enter { id, model, state } => {
-            (id.clone(), entry(client, &id, model, state).await?)
+            let summary = order(client, &id, &entry(client, &id, model, state).await?).await?;
+            return print(json, &summary, view::entered);
         }
         Training::Drop { id, model } => (id, TrainingAction::Drop { model }),
         Training::Pause { id } => (id, TrainingAction::Pause {}),
@@ -275,7 +276,7 @@ pub(crate) async fn run(
             (id.clone(), TrainingAction::Rollback(new_champion(client, &id, model, reason).await?))
         }
     };
-    print(json, &order(client, &id, &action).await?, view::summary)
+    print(json, &order(client, &id, &action).await?, |summary| view::ordered(&action, summary))
 }
 
 /// The output of `show --json`.

@@ -2,7 +2,7 @@
 
 use ringrift_wire::training::{
     GenerationState, GenerationStatus, ModelFile, ReignStatus, RemovalStatus, RevisionStatus,
-    TrainingList, TrainingPhase, TrainingStatus, TrainingSummary,
+    TrainingAction, TrainingList, TrainingPhase, TrainingStatus, TrainingSummary,
 };
 use ringrift_wire::usage::words::USED_UP;
 
@@ -33,6 +33,31 @@ pub(super) fn summary(it: &TrainingSummary) {
         "{training_id} is {phase}: {settled} of {generations_max} generations, {games} games, champion {}",
         champion(it)
     ));
+}
+
+pub(super) fn entered(after: &TrainingSummary) {
+    summary(after);
+    output::note("the model takes the place of the next one that would be trained");
+}
+
+/// The summary, and what the order has done if the summary does not show that.
+pub(super) fn ordered(action: &TrainingAction, after: &TrainingSummary) {
+    summary(after);
+    let done = match action {
+        TrainingAction::Rollback(new) => format!(
+            "g{} is the champion again, and all newer games have left the replay buffer",
+            new.model
+        ),
+        TrainingAction::Retrain { model, .. } => format!("the trainer continues from g{model}"),
+        TrainingAction::Drop { model } => {
+            format!("g{model} is dropped, and the trainer continues from the champion")
+        }
+        TrainingAction::DropGames { generation, shards: indexes, .. } => {
+            format!("took {} of g{generation} out of the replay buffer", games(indexes))
+        }
+        _ => return,
+    };
+    output::note(&done);
 }
 
 pub(super) fn list(TrainingList { trainings }: &TrainingList) {
@@ -77,10 +102,14 @@ fn removal(
     RemovalStatus { generation, shards: indexes, replaced, at, reason, by }: &RemovalStatus,
 ) {
     let verb = if *replaced { "replaced" } else { "dropped" };
-    let games = if indexes.is_empty() { "all games".to_owned() } else { shards(indexes) };
+    let games = games(indexes);
     let by = by.as_ref().map(|by| format!(" by {by}")).unwrap_or_default();
     let reason = reason.as_ref().map(|reason| format!(": {reason}")).unwrap_or_default();
     output::line(&format!("{verb} {games} of g{generation} ({}{by}){reason}", output::moment(*at)));
+}
+
+fn games(indexes: &[u32]) -> String {
+    if indexes.is_empty() { "all games".to_owned() } else { shards(indexes) }
 }
 
 /// Such as `shards 2,7`, in the form that `--shard` takes.
@@ -100,7 +129,7 @@ fn revision(RevisionStatus { revision, generation, at, by, fields }: &RevisionSt
 
 /// The outcome of an update of the revision `before`.
 pub(super) fn updated(status: &TrainingStatus, before: u32) {
-    let TrainingSummary { training_id: id, generations_max, phase, .. } = &status.summary;
+    let TrainingSummary { training_id: id, generations_max, phase, diverged, .. } = &status.summary;
     let new = || status.revisions.iter().filter(|it| it.revision > before);
     new().for_each(revision);
     let is_timeout = |it: &RevisionStatus| {
@@ -121,7 +150,11 @@ pub(super) fn updated(status: &TrainingStatus, before: u32) {
         )),
         Some(_) => {}
     }
-    if *phase == TrainingPhase::Paused {
+    if let Some(model) = diverged {
+        output::note(&format!(
+            "{id} is paused since g{model} diverged; type `ringrift training retrain {id} --from MODEL` with a good model"
+        ));
+    } else if *phase == TrainingPhase::Paused {
         output::note(&format!("{id} is paused; type `ringrift training resume {id}`"));
     }
 }

@@ -155,7 +155,7 @@ class TrainingRun:
     def enter(self, model: str | os.PathLike[str], *, state: str | os.PathLike[str] | None = None) -> None:
         """Enters an outside model and its trainer's state, by paths or digests, in place of the next candidate."""
         flags = [] if state is None else [f"--state={os.fspath(state)}"]
-        blobs.run_cli(self._agents, "training", "enter", *flags, "--", self.training_id, os.fspath(model))
+        blobs.run_cli(self._agents, "training", "enter", "--json", *flags, "--", self.training_id, os.fspath(model))
 
     def fork(
         self,

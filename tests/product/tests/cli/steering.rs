@@ -129,6 +129,24 @@ async fn an_update_from_the_file_keeps_flags_environment_and_earlier_updates() {
 }
 
 #[tokio::test]
+async fn an_order_says_what_it_has_done() {
+    let project = Project::new().await;
+    project.write("t.yaml", &SPEC.replace("SHELL", "sh"));
+    project.write("outside", "another model");
+    project.succeed("training start t.yaml --generations 3 --wait").await;
+    for (order, expected) in [
+        ("drop-games t g2 --shard 0", "took shard 0 of g2 out of the replay buffer"),
+        ("rollback t g1 --reason worse", "g1 is the champion again"),
+        ("retrain t --from g0", "the trainer continues from g0"),
+        ("enter t outside", "takes the place of the next one"),
+    ] {
+        let output = project.run(&format!("training {order}")).await;
+        let notes = String::from_utf8_lossy(&output.stderr);
+        assert!(output.status.success() && notes.contains(expected), "{order}: {output:?}");
+    }
+}
+
+#[tokio::test]
 async fn a_training_is_listed_once_and_exports_its_metrics() {
     let project = Project::new().await;
     project.write("t.yaml", &SPEC.replace("SHELL", "sh"));
