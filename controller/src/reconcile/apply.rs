@@ -130,6 +130,11 @@ async fn submit<K: Kind>(
     match context.agents.submit(&submit).await {
         Ok(submitted) => info!(run_id, status = %submitted.status, "run submitted"),
         Err(error) if has_code(&error, Code::OtherCluster) => return Err(lost(run_id, cluster_id)),
+        // A predecessor's run has ended or is lost, and its object does not say so yet. That object decides.
+        Err(ClientError::Refused(problem)) if problem.field.as_deref() == Some("after") => {
+            let why = "it waits for the status of an object in spec.after, whose run has ended or is lost";
+            return Err(StageError::Waits(Reason::Dependencies, why.to_owned()));
+        }
         Err(ClientError::Refused(mut problem)) => {
             problem.error = spelling.refusal(&problem.error);
             return Err(ClientError::Refused(problem).into());

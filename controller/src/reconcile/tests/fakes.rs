@@ -245,6 +245,13 @@ async fn submit(State(known): Shared, Json(submit): Json<Submit>) -> Answer {
     if known.disowned.contains(&run_id) {
         return problem(StatusCode::CONFLICT, "RUN_ENDED");
     }
+    let can_end_well =
+        |awaited: &String| known.runs.get(awaited).is_some_and(|run| run.phase != Phase::Failed);
+    if !submit.after.iter().all(can_end_well) {
+        let (status, mut refusal) = problem(StatusCode::BAD_REQUEST, "INVALID_VALUE");
+        refusal["field"] = json!("after");
+        return (status, refusal);
+    }
     known.begun.push(run_id.clone());
     known.owners.insert(run_id.clone(), submit.owner.unwrap());
     let run = RunStatus { run_id: run_id.clone(), kind: RunKind::Job, ..seen(Phase::Active) };

@@ -66,6 +66,22 @@ async fn the_agents_keep_a_run_until_its_end_stands_in_the_status() {
 }
 
 #[tokio::test]
+async fn a_job_fails_with_a_predecessor_whose_status_is_behind_its_run() {
+    let (server, agents, runs) = one_submitted().await;
+    agents.known.lock().unwrap().runs.get_mut("job-uid-j").unwrap().phase = Phase::Failed;
+    let mut follower = job();
+    follower["after"] = json!([{ "kind": "Job", "name": "j" }]);
+    server.create("next", follower);
+    for _ in 0..3 {
+        look_at(&server.read("next"), &runs).await.unwrap();
+    }
+    assert_eq!(server.read("next")["status"]["reason"], "Dependencies");
+    look_at(&server.read("j"), &runs).await.unwrap();
+    look_at(&server.read("next"), &runs).await.unwrap();
+    assert_eq!(server.read("next")["status"]["reason"], "DependencyFailed");
+}
+
+#[tokio::test]
 async fn a_lost_run_is_begun_again_only_when_that_was_asked_for() {
     for (lost_runs, answers, begun, reason) in [
         (LostRuns::Hold, "ring", 1, "RunLost"),
