@@ -129,7 +129,7 @@ fn revision(RevisionStatus { revision, generation, at, by, fields }: &RevisionSt
 
 /// The outcome of an update of the revision `before`.
 pub(super) fn updated(status: &TrainingStatus, before: u32) {
-    let TrainingSummary { training_id: id, generations_max, phase, diverged, .. } = &status.summary;
+    let TrainingSummary { training_id: id, generations_max, phase, .. } = &status.summary;
     let new = || status.revisions.iter().filter(|it| it.revision > before);
     new().for_each(revision);
     let is_timeout = |it: &RevisionStatus| {
@@ -150,13 +150,21 @@ pub(super) fn updated(status: &TrainingStatus, before: u32) {
         )),
         Some(_) => {}
     }
-    if let Some(model) = diverged {
-        output::note(&format!(
-            "{id} is paused since g{model} diverged; type `ringrift training retrain {id} --from MODEL` with a good model"
-        ));
-    } else if *phase == TrainingPhase::Paused {
-        output::note(&format!("{id} is paused; type `ringrift training resume {id}`"));
+    if *phase == TrainingPhase::Paused {
+        let advice = cause_of_pause(status).cloned().unwrap_or_else(|| how_to_resume(status));
+        output::note(&advice);
     }
+}
+
+/// The agents' sentence about a pause that no person has ordered. It says how to go on.
+fn cause_of_pause(status: &TrainingStatus) -> Option<&String> {
+    let mut sentences = status.why.iter();
+    sentences.find(|sentence| sentence.contains("paused itself") || sentence.starts_with(USED_UP))
+}
+
+fn how_to_resume(status: &TrainingStatus) -> String {
+    let id = &status.summary.training_id;
+    format!("{id} is paused; type `ringrift training resume {id}`")
 }
 
 pub(super) fn warnings(status: &TrainingStatus) -> impl Iterator<Item = String> {
@@ -244,10 +252,8 @@ pub(super) fn show(status: &TrainingStatus) {
 }
 
 pub(super) fn concerns(status: &TrainingStatus) -> Concerns<'_> {
-    let id = &status.summary.training_id;
-    let paused = (status.summary.phase == TrainingPhase::Paused
-        && !status.why.iter().any(|it| it.contains("paused itself") || it.starts_with(USED_UP)))
-    .then(|| format!("{id} is paused; type `ringrift training resume {id}`"));
+    let is_paused = status.summary.phase == TrainingPhase::Paused;
+    let paused = (is_paused && cause_of_pause(status).is_none()).then(|| how_to_resume(status));
     let needs_person = |sentence: &&String| {
         sentence.contains("`ringrift ") || sentence.contains(" cannot begin: ")
     };
