@@ -51,6 +51,7 @@ pub struct Args {
 
     /// Host name or address at which other agents reach this one. Add a port if the HTTP port is
     /// mapped to another one [default: the address of --listen; for 0.0.0.0 or [::], that of the default route]
+    #[expect(rustdoc::broken_intra_doc_links, reason = "this is help text, and [::] an address")]
     #[arg(long, env = "RINGRIFT_ADVERTISE", value_name = "HOST[:PORT]")]
     pub advertise: Option<String>,
 
