@@ -46,7 +46,8 @@ class Trainings(WithFile):
         with self.assertLogs("ringrift") as logs:
             self.assertEqual(training.wait(timeout=SECONDS_MAX)["diverged"], 1)
         self.assertIn("g1 has diverged", logs.output[-1])
-        self.assertIn(f"retrain {name} --from g0", self.type("training", "update", name, "lr=0.2").stderr)
+        updated = self.type("training", "update", name, "lr=0.2")
+        self.assertIn(f"training retrain {name} --from g0", updated.stderr)
         training.update(lr=0.1)
         training.retrain(0)
         self.assertEqual(training.wait(timeout=SECONDS_MAX)["champion"], 2)
