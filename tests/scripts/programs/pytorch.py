@@ -90,7 +90,7 @@ def log_of(run, start):
     return typed("logs", f"{run}/0", "--attempt", str(start), check=False)
 
 
-def evict_often(client, run, chance, first_words):
+def evict_often(client, run, chance, saves_on_sigterm=True):
     """Returns the log of each start. A quarter of the evictions hit the start-up, and half move the task."""
     startup_seconds = 0.0
     for start in range(1, EVICTIONS + 2):
@@ -99,10 +99,13 @@ def evict_often(client, run, chance, first_words):
         if 1 < start <= EVICTIONS and chance.random() < 0.25:
             time.sleep(chance.uniform(0, startup_seconds))
         else:
-            wait_for(f"{run} trains", SECONDS_MAX, lambda start=start: first_words in log_of(run, start))
+            wait_for(f"{run} trains", SECONDS_MAX, lambda start=start: "starts at step" in log_of(run, start))
             startup_seconds = time.monotonic() - began
             if start > EVICTIONS:
                 break
+            # An epoch can take longer than the pause below, and later attempts need a checkpoint to resume from.
+            if start == 1 and not saves_on_sigterm:
+                wait_for(f"{run} stores a checkpoint", SECONDS_MAX, lambda: "stored step" in log_of(run, 1))
             time.sleep(chance.uniform(0, 4))
         others = [f"n{number}" for number in range(3) if f"n{number}" != node and start % 2]
         for name in (*others, node):
@@ -133,11 +136,12 @@ def recipe(client, chance, name):
     assert "stored step" in typed(*words, length)
     words = [{"--wait": "--again"}.get(word, word) for word in words]
     typed(*words, "1000000000")
-    logs = evict_often(client, name, chance, "starts at step")
+    # Lightning's recipe saves only at the end of an epoch.
+    saves_on_sigterm = name != "lightning"
+    logs = evict_often(client, name, chance, saves_on_sigterm)
     typed("cancel", name)
     check_progress(name, logs)
-    # Lightning's recipe saves only at the end of an epoch.
-    if name != "lightning":
+    if saves_on_sigterm:
         assert all("stored step" in log for log in logs[:-1] if "starts at step" in log), logs
 
 
@@ -148,7 +152,7 @@ def processes(client, chance):
     text = Path("loop.py").read_text().replace('"sums"', '"long"').replace("step.parts()", "reported_parts(step)")
     Path("long.py").write_text(text + REPORTED_PARTS)
     typed("training", "start", "long.py", "learning.reuse_milli=32000000")
-    logs = evict_often(client, "long.g1.train", chance, "starts at step")
+    logs = evict_often(client, "long.g1.train", chance)
     typed("training", "pause", "long")
     typed("cancel", "long.g1.train", check=False)
     check_progress("processes", logs)
