@@ -46,7 +46,7 @@ demo-torch: ## AlphaZero with PyTorch and OpenSpiel on three agents, until it be
 check: ## format, lints and unit tests
 	@tests/scripts/all check
 
-test: ## what CI runs: check, simulation, real processes, the upgrade, a real API server, the chart; a part: STAGES="sim api"
+test: ## what CI runs: check, simulation, real processes, a real API server, the chart; a part: STAGES="sim api"
 	@tests/scripts/all test $(STAGES)
 
 fix: ## rewrite what can be rewritten: format, lints, generated files
@@ -76,7 +76,7 @@ site: ## the documents as a site, in target/site
 verify: ## format, lints, rules, generated files, licences, documentation; writes nothing
 	@tests/scripts/all verify
 
-test-full: ## test, then the slow ones: Kubernetes, network namespaces, the browser, receivers, installs; needs root and hours
+test-full: ## test, then the slow ones: the upgrade, Kubernetes, network namespaces, the browser, receivers, installs; needs root and hours
 	@tests/scripts/all full $(STAGES)
 
 sim: ## the core, consensus under it, and blobs with their backups, in seeded worlds; SEEDS=200

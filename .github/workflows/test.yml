@@ -19,7 +19,7 @@ jobs:
     steps:
       - uses: actions/checkout@v7
         with:
-          # The upgrade test builds the previous release from its commit.
+          # Tests read the charts and the golden files of earlier releases.
           fetch-depth: 0
           persist-credentials: false
       - uses: actions/setup-python@v7

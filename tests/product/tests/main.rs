@@ -9,6 +9,7 @@ mod disk;
 mod documents;
 mod e2e;
 mod failover;
+mod golden;
 mod moves;
 mod ssh;
 mod upgrade;

@@ -27,6 +27,8 @@ const ABSOLUTE: f64 = 1e-4;
 const ABOUT: f64 = 0.1;
 /// Expectations that are no figures of the product. The code of a kind with a `must` asserts it.
 const REMARKS: &[&str] = &["formula", "must", "reference_median"];
+/// These kinds play thousands of sequential tests, so only `make test-full` runs them.
+const SIMULATED: &[&str] = &["sprt_monte_carlo", "property"];
 
 /// Returns the figures of a case under the names that it uses; `None` if the kind belongs to another module.
 type Figures = fn(&str, &Value) -> Option<Value>;
@@ -123,7 +125,16 @@ impl Case {
 }
 
 #[test]
-fn every_case_agrees() {
+fn every_calculated_case_agrees() {
+    assert_agreement(|case| !SIMULATED.contains(&case.kind.as_str()));
+}
+
+#[test]
+fn every_simulated_case_agrees() {
+    assert_agreement(|case| SIMULATED.contains(&case.kind.as_str()));
+}
+
+fn assert_agreement(is_chosen: fn(&Case) -> bool) {
     let own = ["published.json", "computed.json", "likelihood.json"]
         .map(|name| Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/cases").join(name));
     let mut passed = 0;
@@ -134,13 +145,13 @@ fn every_case_agrees() {
         let file: File = serde_json::from_str(&text)
             .unwrap_or_else(|error| panic!("{} holds no cases: {error}", path.display()));
         assert!(!file.cases.is_empty(), "{} holds no cases", path.display());
-        for found in file.cases.iter().map(Case::faults) {
+        for found in file.cases.iter().filter(|case| is_chosen(case)).map(Case::faults) {
             passed += u32::from(found.is_empty());
             faults.extend(found);
         }
     }
-    println!("cases: {passed} passed, {} faults", faults.len());
-    assert!(faults.is_empty(), "{}", faults.join("\n"));
+    assert!(faults.is_empty(), "{passed} cases agree, but:\n{}", faults.join("\n"));
+    assert!(passed > 0, "no case was chosen");
 }
 
 #[test]
