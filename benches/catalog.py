@@ -137,7 +137,7 @@ class Cluster:
 
     def check_holders(self) -> None:
         page = json.loads(self.run("data", "ls", "--json"))
-        assert (page["count"], page["lost"]) == (self.count, 0)
+        assert (page["count"], page["lost"]) == (self.count, 0), (self.count, page["count"], page["lost"])
         assert all(len(blob["holders"]) == NODES for blob in page["blobs"])
 
     def measure_backup(self) -> None:
