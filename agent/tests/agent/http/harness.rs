@@ -39,6 +39,12 @@ pub(crate) struct Reply {
 }
 
 impl Reply {
+    async fn read(response: reqwest::Response) -> Self {
+        let status = response.status().as_u16();
+        let headers = response.headers().clone();
+        Self { status, headers, text: response.text().await.unwrap() }
+    }
+
     pub(crate) fn json(&self) -> Value {
         serde_json::from_str(&self.text).unwrap_or_else(|error| panic!("{error}: {self:?}"))
     }
@@ -150,8 +156,13 @@ impl Running {
         routes
     }
 
+    /// An agent closes its idle connections when it changes between client and learner. A request that crosses
+    /// that gets no reply, and is sent once more, as our clients and curl do.
     pub(crate) async fn get(&self, path: &str) -> Reply {
-        self.call(Method::GET, path, None).await
+        match self.request(Method::GET, path).send().await {
+            Ok(response) => Reply::read(response).await,
+            Err(_) => self.call(Method::GET, path, None).await,
+        }
     }
 
     pub(crate) async fn post(&self, path: &str, body: &Value) -> Reply {
@@ -212,10 +223,7 @@ impl Running {
 }
 
 pub(crate) async fn send(request: reqwest::RequestBuilder) -> Reply {
-    let response = request.send().await.unwrap();
-    let status = response.status().as_u16();
-    let headers = response.headers().clone();
-    Reply { status, headers, text: response.text().await.unwrap() }
+    Reply::read(request.send().await.unwrap()).await
 }
 
 /// Waits until `look` finds something.
