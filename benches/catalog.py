@@ -9,8 +9,6 @@ from __future__ import annotations
 import contextlib
 import http.client
 import json
-import os
-import random
 import re
 import subprocess
 import sys
@@ -20,6 +18,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+from blake3 import blake3
 from figures import hardware, rounded
 from nodes import NODES, Agents, wait_for
 
@@ -27,12 +26,20 @@ SIZES = [100, 100_000, 1_000_000]
 """The first is the baseline."""
 DIRECTORY_BLOBS = 100
 BATCH_BLOBS = 1_000
-LINKS_MAX = 60_000
-"""ext4 allows 65,000 links to a file."""
+BLOB_BYTES = 4
+"""The size of the objects with which the stand-in for S3 begins."""
 IDLE_SECONDS = 130
 """The rarest duty, a node's comparison of its disk, comes every 120 s."""
 SLOW_SECONDS = 600
 S3_SERVER = Path(__file__).resolve().parent.parent / "tests/product/tests/cli/store/s3.py"
+
+
+def write_blob(files: Path, number: int) -> str:
+    """Returns its digest. The file must be real: an agent reports a missing one as lost, and removes a wrong one."""
+    content = number.to_bytes(BLOB_BYTES)
+    name = blake3(content).hexdigest()
+    (files / name).write_bytes(content)
+    return name
 
 
 class Cluster:
@@ -59,8 +66,8 @@ class Cluster:
 
     def fill(self) -> list[str]:
         """Returns the keys that the blobs would have in a store."""
-        chance = random.Random(1)
-        names = [chance.randbytes(32).hex() for _ in range(self.count)]
+        files = self.share_directory()
+        names: list[str] = []
         connection = http.client.HTTPConnection(self.agents.addresses[self.leader()])
         secret = self.agents.token.read_text().split()[0]
         headers = {"x-ringrift-auth": secret, "content-type": "application/json"}
@@ -72,30 +79,27 @@ class Cluster:
             assert reply.status == 200, (path, text)
 
         for first in range(0, self.count, BATCH_BLOBS):
-            digests = [f"blake3:{name}" for name in names[first : first + BATCH_BLOBS]]
+            batch = [write_blob(files, number) for number in range(first, min(first + BATCH_BLOBS, self.count))]
+            names += batch
+            digests = [f"blake3:{name}" for name in batch]
             for node in range(NODES):
-                send("POST", f"/nodes/n{node}/data", {"held": dict.fromkeys(digests, 1), "lost": []})
+                send("POST", f"/nodes/n{node}/data", {"held": dict.fromkeys(digests, BLOB_BYTES), "lost": []})
             for start in range(0, len(digests), DIRECTORY_BLOBS):
                 manifest, *parts = digests[start : start + DIRECTORY_BLOBS]
                 send("POST", f"/data/{manifest}/parts", {"blobs": parts})
                 send("PUT", f"/data/{manifest}/name", {"name": f"directory-{first + start}"})
-        self.link_files(names)
         cluster_id = json.loads(self.run("cluster", "members", "--json"))["cluster_id"]
         return [f"lab/{cluster_id}/blobs/{name}" for name in names]
 
-    def link_files(self, names: list[str]) -> None:
-        """All agents share them. They come last, since a request for a copy would find their bytes wrong."""
+    def share_directory(self) -> Path:
+        """Gives all agents the same directory of blobs."""
         files = self.directory / "blobs"
         files.mkdir()
-        for number, name in enumerate(names):
-            if number % LINKS_MAX == 0:
-                (files / name).write_bytes(b"x")
-            else:
-                os.link(files / names[number - number % LINKS_MAX], files / name)
         for node in range(NODES):
             data = self.directory / f"{node}/ringrift/data"
             data.mkdir(exist_ok=True)
             (data / "blobs").symlink_to(files)
+        return files
 
     def run(self, *command: str) -> str:
         done = self.agents.type(*command)
@@ -233,7 +237,7 @@ def main() -> None:
 
 Three clusters of {NODES} voters share one machine with {hardware()}. \
 Each voter holds all blobs of its cluster, which form named directories of {DIRECTORY_BLOBS} blobs each. \
-The digests are made up, and the files are links that no agent reads. \
+Each blob has {BLOB_BYTES} bytes, and the voters share the files. \
 The store is a stand-in for S3 on the same machine, and has all blobs. \
 Traffic counts the bodies of requests and replies.
 

@@ -1,7 +1,7 @@
 """An S3 server on loopback with one bucket, in memory. It prints its port, and `STATUS KIND KEY` for each request.
 It also prints `listed OBJECTS` for each page of a listing, and `bytes RECEIVED SENT` for the bodies of each request.
 
-It begins with an object of one byte for each line of the file `keys`, if that exists.
+It begins with an object of four bytes for each line of the file `keys`, if that exists.
 Each line of the file `faults` has a status, and a pattern for the `KIND KEY` of the requests that get it.
 usage: s3.py [CERTIFICATE KEY]
 """
@@ -20,7 +20,7 @@ from urllib.parse import parse_qsl, unquote, urlsplit
 
 PAGE_KEYS = 1_000
 KEYS = sorted(Path("keys").read_text().split()) if Path("keys").exists() else []
-OBJECTS = dict.fromkeys(KEYS, b"x")
+OBJECTS = dict.fromkeys(KEYS, b"blob")
 UPLOADS: dict[str, dict[int, bytes]] = {}
 LOCK = threading.Lock()
 
