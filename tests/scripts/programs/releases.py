@@ -30,6 +30,11 @@ PYTHON_TESTS = {
 }
 # Those tests also check the wording of an error, and the part at which a trainer resumes, which depends on time.
 UNPROMISED = {'"another secret")': '"different secret")', '"after part 2"': '"loading"'}
+# They assume that this Python has `memfd_create`, and their stand-in for pandas lacks an argument of the real one.
+ASSUMED = {
+    "del os.memfd_create": 'vars(os).pop("memfd_create", None)',
+    "DataFrame=list": "DataFrame=lambda data, columns=None: data",
+}
 SECRET = "the-secret-of-every-release"
 SECONDS_MAX = 300
 # More than one block.
@@ -217,9 +222,10 @@ def test_python_programs_run(release, cluster, package):
         shutil.rmtree(project / "src")
         shutil.copytree(ROOT / "clients/python/src", project / "src")
         programs = CURRENT
-        for test in project.glob("tests/test_*.py"):
-            for text, current in UNPROMISED.items():
-                test.write_text(test.read_text().replace(text, current))
+    replacements = ASSUMED | UNPROMISED if package == "current" else ASSUMED
+    for test in project.glob("tests/test_*.py"):
+        for text, current in replacements.items():
+            test.write_text(test.read_text().replace(text, current))
     env = cluster.env | {"PYTHONPATH": str(project / "src"), "CLI_UNDER_TEST": str(programs / "ringrift")}
     with cluster.running(CURRENT, count=1):
         modules = [f"tests.test_{name}" for name in PYTHON_TESTS[release.format]]
