@@ -148,9 +148,10 @@ receivers: test-wheel ## notifications over TLS, their signatures, and the alarm
 	@tests/scripts/packages openssl
 	@tests/scripts/programs/run $(TARGET)/test-wheel tests/scripts/programs/receivers.py
 
-releases: wheel ## the data, backups, examples and Python programs of every release, on the current programs
-	@tests/scripts/packages python3-venv
-	@tests/scripts/programs/run $(TARGET)/wheel tests/scripts/programs/releases.py
+# The packages of formats 10 and 11 cannot send a function from Python 3.14 or later.
+releases: wheel ## the data, backups, examples and Python programs of every release, on the current programs (needs micromamba)
+	@python=$$(tests/scripts/conda-package python 3.13.5) && PATH=$$python:$$PATH \
+	  tests/scripts/programs/run $(TARGET)/wheel tests/scripts/programs/releases.py
 
 installs: wheel ## install the wheel and the git URL, by pip and uv, and run a first Job with each
 	@tests/scripts/install $(TARGET)/wheel
