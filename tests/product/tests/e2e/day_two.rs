@@ -37,6 +37,14 @@ fn upgrade() -> String {
 /// Follows the upgrade page while a Job runs.
 pub(crate) fn an_upgrade_from_format_9(lab: &Lab) -> Checked<()> {
     let verdict = install_release(lab, FORMAT_9)?;
+    // Today's schema refuses an empty table, but a stored Job with one must still take changes.
+    lab.warm_pool("idle", 1, 1)?;
+    lab.apply(
+        "Job",
+        "empty",
+        &json!({ "runnerPoolName": "idle", "template": { "command": ["/bin/true"], "each": [] } }),
+    )?;
+    lab.complete("rrj/empty")?;
     let run = under_way(lab, "load", "0.5", 1_200)?;
     let page = std::fs::read_to_string(lab.root.join("docs/operations/upgrade.md"))?;
     lab.show(page.split('`').find(|it| it.starts_with("kubectl delete ")).ok_or("no such step")?)?;
@@ -45,6 +53,10 @@ pub(crate) fn an_upgrade_from_format_9(lab: &Lab) -> Checked<()> {
     assert_eq!(lab.complete("rrj/load")?["runId"], run);
     ends_whole(lab, "load", 1_200)?;
     assert_eq!(lab.complete("rrg/nodes-2000")?["verdict"], verdict);
+    lab.show(
+        r#"anna patch rrj/empty --type merge --patch '{"spec": {"priority": 1}}'
+        anna wait --for=jsonpath={.status.observedGeneration}=2 rrj/empty --timeout 60s; anna delete rrj/empty"#,
+    )?;
     lab.shell("anna apply --filename examples/job.yaml --output name")
         .and_then(|name| lab.complete(name.trim()))?;
     lab.shell("helm3 test ringrift --namespace ringrift").map(drop)
@@ -105,12 +117,6 @@ pub(crate) fn a_tenant_keeps_its_data_through_an_upgrade(lab: &Lab) -> Checked<(
 pub(crate) fn an_upgrade_and_back_under_load_with_helm_3(lab: &Lab) -> Checked<()> {
     let verdict = install_release(lab, LAST_RELEASE)?;
     lab.warm_pool("idle", 1, 1)?;
-    lab.apply(
-        "Job",
-        "empty",
-        &json!({ "runnerPoolName": "idle", "template": { "command": ["/bin/true"], "each": [] } }),
-    )?;
-    lab.complete("rrj/empty")?;
     let run = under_way(lab, "load", "0.2", 100_000)?;
     let runners = "anna get pods --selector ringrift.dev/pool=load --output name";
     let busy = lab.shell(runners)?;
@@ -136,10 +142,6 @@ pub(crate) fn an_upgrade_and_back_under_load_with_helm_3(lab: &Lab) -> Checked<(
         assert_eq!(lab.complete("rrg/nodes-2000")?["verdict"], verdict);
         assert_eq!(lab.secret()?, "end-to-end");
     }
-    lab.show(
-        r#"anna patch rrj/empty --type merge --patch '{"spec": {"priority": 1}}'
-        anna wait --for=jsonpath={.status.observedGeneration}=2 rrj/empty --timeout 60s; anna delete rrj/empty"#,
-    )?;
     lab.shell("helm3 test ringrift --namespace ringrift").map(drop)
 }
 
